@@ -1,8 +1,8 @@
 /** npm run chaos -- --seed S --count N --seconds T: real nodes under faults, see docs/development/faults.md. */
 import { parseArgs } from 'node:util'
-import { FAULT_KINDS, type FaultKind, type Manifest } from '../test/chaos/manifest.js'
-import { type ChaosOutcome, runChaos } from '../test/chaos/run.js'
-import { Summary } from '../test/chaos/summary.js'
+import { FAULT_KINDS, type FaultKind, type Manifest } from '../test/chaos/manifest.ts'
+import { type ChaosOutcome, runChaos } from '../test/chaos/run.ts'
+import { Summary } from '../test/chaos/summary.ts'
 
 const USAGE =
   'usage: npm run chaos -- [--seed 1] [--count 3 (to 10000)] [--seconds 60 (to 86400)] [--within SECONDS] [--nodes 4 to 10] [--kinds KIND,KIND] [--keep] [--quiet]'

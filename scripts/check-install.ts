@@ -7,7 +7,7 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { findFreeRow } from '../test/helpers/ports.js'
+import { findFreeRow } from '../test/helpers/ports.ts'
 
 const ROOT = fileURLToPath(new URL('../', import.meta.url))
 const STEP_MS = 20 * 60_000

@@ -1,5 +1,5 @@
 /** Writes the tables of docs/troubleshooting.md from the catalogue of conditions. */
-import { type Entry, SECTIONS } from '../src/operator/diagnosis/catalogue.js'
+import { type Entry, SECTIONS } from '../src/operator/diagnosis/catalogue.ts'
 
 export const TROUBLESHOOTING = new URL('../docs/troubleshooting.md', import.meta.url)
 

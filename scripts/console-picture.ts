@@ -7,8 +7,8 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { chromium } from 'playwright-core'
 import { HotPocketClient } from '../dist/client/node.js'
-import { findInPath } from '../src/base/util/executable.js'
-import { startNetwork } from './bench/network.js'
+import { findInPath } from '../src/base/util/executable.ts'
+import { startNetwork } from './bench/network.ts'
 
 const NAMES = ['paris', 'oslo', 'lisbon', 'vienna']
 const CONTRACT = `import { Refusal, serve } from './hp-contract.mjs'

@@ -2,10 +2,10 @@
 import { mkdtemp, realpath, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { loadBuild, OWN_BUILD } from '../test/chaos/build.js'
-import { KINDS } from '../test/fuzz/ports/conduct.js'
-import { FULL_EFFORT, fuzzPorts } from '../test/fuzz/ports/run.js'
-import { parseOptions, readCount, refuse } from './options.js'
+import { loadBuild, OWN_BUILD } from '../test/chaos/build.ts'
+import { KINDS } from '../test/fuzz/ports/conduct.ts'
+import { FULL_EFFORT, fuzzPorts } from '../test/fuzz/ports/run.ts'
+import { parseOptions, readCount, refuse } from './options.ts'
 
 const USAGE = `npm run fuzz:ports -- [options]
   --minutes <n>      no round begins after this time, but each kind gets one; default 5

@@ -1,13 +1,13 @@
 /** npm run fuzz -- --target X|all --seed S --count N [--seconds T] [--save]: see docs/development/faults.md. */
 import { readFileSync } from 'node:fs'
 import { relative } from 'node:path'
-import { saveFinding, writeCorpus } from '../test/fuzz/engine/corpus.js'
-import { execute } from '../test/fuzz/engine/execute.js'
-import { type ReportedFinding, Supervisor } from '../test/fuzz/engine/supervise.js'
-import type { TargetEntry } from '../test/fuzz/engine/target.js'
-import { addTotals, formatTotals } from '../test/fuzz/engine/totals.js'
-import { TARGETS } from '../test/fuzz/targets/index.js'
-import { parseOptions } from './options.js'
+import { saveFinding, writeCorpus } from '../test/fuzz/engine/corpus.ts'
+import { execute } from '../test/fuzz/engine/execute.ts'
+import { type ReportedFinding, Supervisor } from '../test/fuzz/engine/supervise.ts'
+import type { TargetEntry } from '../test/fuzz/engine/target.ts'
+import { addTotals, formatTotals } from '../test/fuzz/engine/totals.ts'
+import { TARGETS } from '../test/fuzz/targets/index.ts'
+import { parseOptions } from './options.ts'
 
 const USAGE = `npm run fuzz -- [options]
   --target <name>   a target, several with commas between, or all (default)

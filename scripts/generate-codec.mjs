@@ -51,8 +51,8 @@ for (const file of readdirSync('protocols').filter((name) => name.endsWith('.pro
   const messages = protobuf.loadSync(`protocols/${file}`).resolveAll().lookup('hp_p2p').nestedArray
   const types = new Set(messages.flatMap(withParts))
   const head = `// \`npm run generate\` makes this file from protocols/${file}.
-import { MessageType } from '../protobuf/message-type.js'
-import { NO_BYTES } from '../protobuf/schema.js'
+import { MessageType } from '../protobuf/message-type.ts'
+import { NO_BYTES } from '../protobuf/schema.ts'
 `
   writeFileSync(`src/base/codec/pb/${file.replace(/proto$/, 'ts')}`, [head, ...[...types].map(render)].join('\n'))
 }

@@ -1,10 +1,10 @@
 /** npm run generate:docs: writes the JSON schema, the tables of folders and the references from the source. */
 
 import { readFileSync, writeFileSync } from 'node:fs'
-import { TROUBLESHOOTING, withConditionTables } from './condition-tables.js'
-import { FOLDER_PAGES, withFolderTables } from './folder-tables.js'
-import { createConfigSchema } from './reference/config-schema.js'
-import { makeReferences } from './reference/index.js'
+import { TROUBLESHOOTING, withConditionTables } from './condition-tables.ts'
+import { FOLDER_PAGES, withFolderTables } from './folder-tables.ts'
+import { createConfigSchema } from './reference/config-schema.ts'
+import { makeReferences } from './reference/index.ts'
 
 const SCHEMA = new URL('../cfg/hp.cfg.schema.json', import.meta.url)
 

@@ -1,11 +1,11 @@
 /** npm run histories: random work under faults, checked against a model, see docs/development/faults.md. */
 import { randomInt } from 'node:crypto'
-import { loadBuild, OWN_BUILD } from '../test/chaos/build.js'
-import { runHistory } from '../test/chaos/histories/run.js'
-import { HISTORY_FAULTS, OPERATIONS } from '../test/chaos/histories/scenario.js'
-import { describeFindings, Totals } from '../test/chaos/histories/totals.js'
-import { lackOf, VARIANTS, type Variant } from '../test/chaos/histories/variants.js'
-import { parseOptions, readCount, refuse } from './options.js'
+import { loadBuild, OWN_BUILD } from '../test/chaos/build.ts'
+import { runHistory } from '../test/chaos/histories/run.ts'
+import { HISTORY_FAULTS, OPERATIONS } from '../test/chaos/histories/scenario.ts'
+import { describeFindings, Totals } from '../test/chaos/histories/totals.ts'
+import { lackOf, VARIANTS, type Variant } from '../test/chaos/histories/variants.ts'
+import { parseOptions, readCount, refuse } from './options.ts'
 
 const NAMES = VARIANTS.map(({ name }) => name)
 const USAGE = `usage: npm run histories -- [options]

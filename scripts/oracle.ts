@@ -3,12 +3,12 @@ import { existsSync } from 'node:fs'
 import { mkdtemp, realpath, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { messageOf } from '../src/base/util/thrown.js'
-import { drawScene } from '../test/differential/drawn/draw.js'
-import { withOracle } from '../test/differential/drawn/run.js'
-import { MAIN } from '../test/helpers/node-process.js'
-import { Random } from '../test/sim/random.js'
-import { parseOptions, readCount, refuse } from './options.js'
+import { messageOf } from '../src/base/util/thrown.ts'
+import { drawScene } from '../test/differential/drawn/draw.ts'
+import { withOracle } from '../test/differential/drawn/run.ts'
+import { MAIN } from '../test/helpers/node-process.ts'
+import { Random } from '../test/sim/random.ts'
+import { parseOptions, readCount, refuse } from './options.ts'
 
 const USAGE = `usage: npm run oracle -- [options]
   --seed N        the first seed (default: a random one)

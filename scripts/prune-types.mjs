@@ -57,7 +57,7 @@ export function pruneTypes(source, target, paths) {
 
   /** Libraries and the modules of Node.js bring their own types. */
   const follow = (path, from, name) =>
-    from.startsWith('.') && keepExport(join(dirname(path), from.replace(/\.js$/, '.d.ts')), name)
+    from.startsWith('.') && keepExport(join(dirname(path), from.replace(/\.ts$/, '.d.ts')), name)
 
   /** @returns whether the file has the export */
   function keepExport(path, name) {
@@ -94,7 +94,9 @@ export function pruneTypes(source, target, paths) {
     if (texts.length === 0) continue
     const copy = join(target, relative(source, path))
     mkdirSync(dirname(copy), { recursive: true })
+    // The compiler leaves the sources' extension in declarations, but the package has no .ts files.
+    const text = texts.join('').replace(/((?:from |import\()['"]\.[^'"]+)\.ts\b/g, '$1.js')
     // Without the empty export, a .d.ts file exports its private declarations too.
-    writeFileSync(copy, `${texts.join('').trimStart()}\nexport {};\n`)
+    writeFileSync(copy, `${text.trimStart()}\nexport {};\n`)
   }
 }

@@ -14,24 +14,24 @@ import { fileURLToPath } from 'node:url'
 import { brotliCompressSync, constants } from 'node:zlib'
 import { generateIdentity, identityToRecipient } from 'age-encryption'
 import { pino } from 'pino'
-import { SIGNING_DOMAINS, signPayload, voteBytes } from '../src/base/codec/index.js'
-import { createKeyPair, Signer } from '../src/base/crypto/index.js'
-import { VERSION } from '../src/base/util/package.js'
-import { type ContractEvent, fromRecoveryPhrase, HotPocketClient } from '../src/client/node.js'
-import { seal, share } from '../src/client/seal.js'
-import { contractPaths, loadConfig } from '../src/config/index.js'
-import { type EvidenceChain, EvidenceStore } from '../src/engine/replication/driver/evidence-store.js'
+import { SIGNING_DOMAINS, signPayload, voteBytes } from '../src/base/codec/index.ts'
+import { createKeyPair, Signer } from '../src/base/crypto/index.ts'
+import { VERSION } from '../src/base/util/package.ts'
+import { type ContractEvent, fromRecoveryPhrase, HotPocketClient } from '../src/client/node.ts'
+import { seal, share } from '../src/client/seal.ts'
+import { contractPaths, loadConfig } from '../src/config/index.ts'
+import { type EvidenceChain, EvidenceStore } from '../src/engine/replication/driver/evidence-store.ts'
 import {
   adminPost,
   adminRequest,
   type LedgerSummary,
   type NodeStatus,
   type VerifyResult
-} from '../src/operator/admin-api/index.js'
-import type { IssuedIntegration } from '../src/operator/admin-api/integrations.js'
-import { fillIn, OFFICE_QUESTIONS, QUESTIONS, readPlace, sendRequest, USER } from '../test/helpers/admin-questions.js'
-import { runCli, runJson } from '../test/helpers/cli.js'
-import { MAIN } from '../test/helpers/node-process.js'
+} from '../src/operator/admin-api/index.ts'
+import type { IssuedIntegration } from '../src/operator/admin-api/integrations.ts'
+import { fillIn, OFFICE_QUESTIONS, QUESTIONS, readPlace, sendRequest, USER } from '../test/helpers/admin-questions.ts'
+import { runCli, runJson } from '../test/helpers/cli.ts'
+import { MAIN } from '../test/helpers/node-process.ts'
 import {
   askLateServer,
   askOverHttp,
@@ -47,7 +47,7 @@ import {
   startDevnet,
   tellOutcome,
   USER_QUESTIONS
-} from '../test/helpers/release.js'
+} from '../test/helpers/release.ts'
 import {
   BAD_JOBS,
   COUNTER,
@@ -59,9 +59,9 @@ import {
   NOTES,
   OFFICE,
   TODO
-} from '../test/helpers/release-programs.js'
-import { type RecordedAnswer, readSurface, type Surface, shapeOf } from '../test/helpers/surface.js'
-import { waitUntil } from '../test/helpers/wait.js'
+} from '../test/helpers/release-programs.ts'
+import { type RecordedAnswer, readSurface, type Surface, shapeOf } from '../test/helpers/surface.ts'
+import { waitUntil } from '../test/helpers/wait.ts'
 
 const NETWORKS = [
   'network',

@@ -1,5 +1,5 @@
 /** `npm run sim [NAME] -- [OPTIONS]` runs one of the tools in scripts/sim: see docs/development/simulator.md. */
-import { refuse } from './options.js'
+import { refuse } from './options.ts'
 
 const NAMES = ['seeds', 'search', 'plots', 'standoffs', 'model', 'mutants']
 

@@ -1,7 +1,7 @@
 /** npm run soak: a resident bank under load and faults, see docs/development/faults.md. */
-import { runSoak } from '../test/chaos/soak.js'
-import { BANK_NAMES } from '../test/helpers/bank.js'
-import { parseOptions, readCount, refuse } from './options.js'
+import { runSoak } from '../test/chaos/soak.ts'
+import { BANK_NAMES } from '../test/helpers/bank.ts'
+import { parseOptions, readCount, refuse } from './options.ts'
 
 const USAGE = `usage: npm run soak -- [options]
   --minutes N   how long rounds begin (default: 60)

@@ -1,10 +1,10 @@
 /** The second half of `npm run test:changed`: the slow tests and the searches that a change can affect. */
 import { execFileSync, spawnSync } from 'node:child_process'
-import { affects, checkOfTest } from '../test/helpers/areas.js'
-import { tierOf } from '../test/helpers/tiers.js'
-import { TEST_FILES } from '../test/helpers/used-files.js'
-import { parseOptions } from './options.js'
-import { SEARCHES } from './release/searches.js'
+import { affects, checkOfTest } from '../test/helpers/areas.ts'
+import { tierOf } from '../test/helpers/tiers.ts'
+import { TEST_FILES } from '../test/helpers/used-files.ts'
+import { parseOptions } from './options.ts'
+import { SEARCHES } from './release/searches.ts'
 
 const USAGE = `usage: npx tsx scripts/test-changed.ts [--list] [COMMIT | FROM..TO]
   COMMIT   takes what differs from its common ancestor with this checkout (default: main)

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type Browser, chromium, type Page } from 'playwright-core'
-import { findInPath } from '../src/base/util/executable.js'
+import { findInPath } from '../src/base/util/executable.ts'
 
 const PORT = 28_080
 const PHONE = { viewport: { width: 360, height: 700 }, colorScheme: 'dark' } as const

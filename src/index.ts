@@ -5,7 +5,7 @@
  * writes queue behind each other in the default four threads.
  */
 
-export { VERSION } from './base/util/package.js'
+export { VERSION } from './base/util/package.ts'
 export {
   ConfigError,
   type ConfigErrorCode,
@@ -19,8 +19,8 @@ export {
   loadConfig,
   type NodeConfig,
   type RekeyResult
-} from './config/index.js'
-export { NodeError, openOfflineLedgers, type RunningNode, type StartOptions, startNode } from './node/index.js'
+} from './config/index.ts'
+export { NodeError, openOfflineLedgers, type RunningNode, type StartOptions, startNode } from './node/index.ts'
 export {
   AdminError,
   type AdminErrorCode,
@@ -29,6 +29,6 @@ export {
   type LedgerRef,
   type NodeStatus,
   type PeerRow
-} from './operator/admin-api/index.js'
-export { rekeyContractDir } from './operator/offline/rekey.js'
-export type { LedgerSummary, LedgerView, VerifyReport } from './storage/ledger/index.js'
+} from './operator/admin-api/index.ts'
+export { rekeyContractDir } from './operator/offline/rekey.ts'
+export type { LedgerSummary, LedgerView, VerifyReport } from './storage/ledger/index.ts'

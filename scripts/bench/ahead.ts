@@ -3,9 +3,9 @@
  * `startahead`, and answer in turns, so that a change of the machine's speed meets both.
  */
 import { setTimeout as delay } from 'node:timers/promises'
-import { parseOptions, readCount } from '../options.js'
-import { latencyOf, measureLatency } from './measures.js'
-import { type BenchNetwork, closeUsers, connectUsers, startNetwork } from './network.js'
+import { parseOptions, readCount } from '../options.ts'
+import { latencyOf, measureLatency } from './measures.ts'
+import { type BenchNetwork, closeUsers, connectUsers, startNetwork } from './network.ts'
 
 /** A pause has a random length up to `roundtime`, so that inputs meet the idle ledgers' executions as users' do. */
 const PAUSE_MAX_MS = 1000

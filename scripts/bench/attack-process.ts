@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { existsSync, writeFileSync } from 'node:fs'
 import { constants, setPriority } from 'node:os'
 import { fileURLToPath } from 'node:url'
-import type { AttackerCommand, AttackerQuestion, AttackerReport } from './attacker.js'
+import type { AttackerCommand, AttackerQuestion, AttackerReport } from './attacker.ts'
 
 const ATTACKER = fileURLToPath(new URL('attacker.ts', import.meta.url))
 /** At nice 19, other work would starve the attacker. */

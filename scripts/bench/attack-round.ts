@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Pace } from '../../test/helpers/hostile-user.js'
-import type { AttackProcess } from './attack-process.js'
-import { usageOf } from './processes.js'
+import type { Pace } from '../../test/helpers/hostile-user.ts'
+import type { AttackProcess } from './attack-process.ts'
+import { usageOf } from './processes.ts'
 
 export interface RoundOptions {
   /** The process of the attacked node. */

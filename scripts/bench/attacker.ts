@@ -1,11 +1,11 @@
 /** The attacker's process. It runs one command from its parent, and reports its progress and its users' latency. */
 import { setTimeout as delay } from 'node:timers/promises'
-import type { AttackRun, Target } from '../../test/helpers/attack.js'
-import { listAttacks } from '../../test/helpers/attacks.js'
-import type { Pace } from '../../test/helpers/hostile-user.js'
-import { askOrdinarily } from '../../test/helpers/user-attacks.js'
-import { keepBusy } from './bystander.js'
-import { FLOODS } from './floods.js'
+import type { AttackRun, Target } from '../../test/helpers/attack.ts'
+import { listAttacks } from '../../test/helpers/attacks.ts'
+import type { Pace } from '../../test/helpers/hostile-user.ts'
+import { askOrdinarily } from '../../test/helpers/user-attacks.ts'
+import { keepBusy } from './bystander.ts'
+import { FLOODS } from './floods.ts'
 
 /** Time for the first thing to be done. */
 const BEGIN_MS = 10_000

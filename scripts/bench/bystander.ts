@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { createKeyPair, Signer } from '../../src/base/crypto/index.js'
-import type { AttackRun } from '../../test/helpers/attack.js'
+import { createKeyPair, Signer } from '../../src/base/crypto/index.ts'
+import type { AttackRun } from '../../test/helpers/attack.ts'
 
 const ROUND_MS = 10
 

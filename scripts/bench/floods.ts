@@ -1,10 +1,10 @@
 /** Strangers at four addresses, who keep one node full of plain requests, or of questions for the validators to sign. */
 import { setTimeout as delay } from 'node:timers/promises'
-import { createKeyPair, type KeyPair, Signer, taggedHash } from '../../src/base/crypto/index.js'
-import { CONFIRM_CALL, QUESTION_AT, QUESTION_DOMAIN, readConsentBytes } from '../../src/base/model/confirmation.js'
-import { LINES } from '../../src/client/calls/line.js'
-import { HotPocketClient, wsOpener } from '../../src/client/node.js'
-import type { Attack } from '../../test/helpers/attack.js'
+import { createKeyPair, type KeyPair, Signer, taggedHash } from '../../src/base/crypto/index.ts'
+import { CONFIRM_CALL, QUESTION_AT, QUESTION_DOMAIN, readConsentBytes } from '../../src/base/model/confirmation.ts'
+import { LINES } from '../../src/client/calls/line.ts'
+import { HotPocketClient, wsOpener } from '../../src/client/node.ts'
+import type { Attack } from '../../test/helpers/attack.ts'
 
 const ADDRESSES = 4
 const KEYS_PER_ADDRESS = 8

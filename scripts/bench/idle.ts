@@ -3,12 +3,12 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { QUIET_ROUNDTIME_MS } from '../../src/base/model/pace.js'
-import { runCli } from '../../test/helpers/cli.js'
-import { waitUntil } from '../../test/helpers/wait.js'
-import { parseOptions, readCount } from '../options.js'
-import { startNetwork } from './network.js'
-import { bytesIn, measureLoad } from './processes.js'
+import { QUIET_ROUNDTIME_MS } from '../../src/base/model/pace.ts'
+import { runCli } from '../../test/helpers/cli.ts'
+import { waitUntil } from '../../test/helpers/wait.ts'
+import { parseOptions, readCount } from '../options.ts'
+import { startNetwork } from './network.ts'
+import { bytesIn, measureLoad } from './processes.ts'
 
 const USAGE = `usage: npm run bench idle -- [--minutes 60] [--roundtime ${QUIET_ROUNDTIME_MS}] [--nodes 4] [--job]`
 const { values } = parseOptions(USAGE, {

@@ -1,31 +1,31 @@
 /** `npm run bench NAME` runs one benchmark. docs/development/benchmarks.md says what each measures. */
-import { refuse } from '../options.js'
+import { refuse } from '../options.ts'
 
 const BENCHES: Record<string, () => Promise<unknown>> = {
-  aged: () => import('./aged/index.js'),
-  ahead: () => import('./ahead.js'),
+  aged: () => import('./aged/index.ts'),
+  ahead: () => import('./ahead.ts'),
   attack: () => {
     const on = /--on[ =](\w+)/.exec(process.argv.join(' '))?.[1]
-    if (on === 'reads') return import('./attack-reads.js')
-    return on === 'requests' ? import('./bad-requests.js') : import('./attack.js')
+    if (on === 'reads') return import('./attack-reads.ts')
+    return on === 'requests' ? import('./bad-requests.ts') : import('./attack.ts')
   },
-  bank: () => import('./bank/index.js'),
-  drift: () => import('./bank/drift.js'),
-  events: () => import('./events.js'),
-  idle: () => import('./idle.js'),
-  load: () => import('./load/index.js'),
-  memory: () => import('./memory.js'),
-  multisig: () => import('./multisig/index.js'),
-  office: () => import('./office/index.js'),
-  publish: () => import('./bank/publish.js'),
-  return: () => import('./return/index.js'),
-  rival: () => import('./rival/index.js'),
-  scale: () => import('./scale.js'),
-  slow: () => import('./slow.js'),
-  steady: () => import('./bank/steady.js'),
-  store: () => import('./store.js'),
-  trust: () => import('./trust.js'),
-  webhooks: () => import('./webhooks.js')
+  bank: () => import('./bank/index.ts'),
+  drift: () => import('./bank/drift.ts'),
+  events: () => import('./events.ts'),
+  idle: () => import('./idle.ts'),
+  load: () => import('./load/index.ts'),
+  memory: () => import('./memory.ts'),
+  multisig: () => import('./multisig/index.ts'),
+  office: () => import('./office/index.ts'),
+  publish: () => import('./bank/publish.ts'),
+  return: () => import('./return/index.ts'),
+  rival: () => import('./rival/index.ts'),
+  scale: () => import('./scale.ts'),
+  slow: () => import('./slow.ts'),
+  steady: () => import('./bank/steady.ts'),
+  store: () => import('./store.ts'),
+  trust: () => import('./trust.ts'),
+  webhooks: () => import('./webhooks.ts')
 }
 
 const name = process.argv[2] ?? ''

@@ -1,7 +1,7 @@
 /** Measures and limits the memory of a process together with its descendants, on Linux. */
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { listDescendants } from '../../src/contract/process/process-tree.js'
+import { listDescendants } from '../../src/contract/process/process-tree.ts'
 
 function readRollup(pid: number): string {
   try {

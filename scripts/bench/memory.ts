@@ -7,10 +7,10 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { NodeProcess } from '../../dist/cli/devnet/node-process.js'
 import { HotPocketClient, nodeKeyTools } from '../../dist/client/node.js'
-import { MAIN } from '../../test/helpers/node-process.js'
-import { parseOptions, readCount, refuse } from '../options.js'
-import { LimitedGroup, weighTree } from './memory-use.js'
-import { type BenchNetwork, startNetwork } from './network.js'
+import { MAIN } from '../../test/helpers/node-process.ts'
+import { parseOptions, readCount, refuse } from '../options.ts'
+import { LimitedGroup, weighTree } from './memory-use.ts'
+import { type BenchNetwork, startNetwork } from './network.ts'
 
 const USAGE = `usage: npm run bench memory -- [options]
   --project NAME  web, the template, or notes, the adapted Flask server (default: web)

@@ -7,7 +7,7 @@ import { NodeProcess } from '../../dist/cli/devnet/node-process.js'
 import { HotPocketClient } from '../../dist/client/node.js'
 import { parseConfigText, readConfigText, writeConfig } from '../../dist/config/index.js'
 import { adminRequest, type NodeStatus } from '../../dist/operator/admin-api/index.js'
-import { userUrls } from '../../src/cli/devnet/ports.js'
+import { userUrls } from '../../src/cli/devnet/ports.ts'
 
 const START_TIMEOUT_MS = 120_000
 

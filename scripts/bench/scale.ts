@@ -1,11 +1,11 @@
 /** `npm run bench scale` counts what one answer takes in simulated networks of real cores, where every message takes one delay. */
-import { genesisLedger } from '../../src/base/codec/index.js'
-import { WIRE } from '../../src/base/model/wire.js'
-import { tipOf } from '../../src/consensus/close-ledger.js'
-import { Consensus } from '../../src/consensus/consensus.js'
-import type { ConsensusEffect, ConsensusEvent } from '../../src/consensus/events.js'
-import { SIGNATURE } from '../../test/sim/messages.js'
-import { hashOf, makeConfig, makeProposal, RESULT } from '../../test/unit/consensus/helpers.js'
+import { genesisLedger } from '../../src/base/codec/index.ts'
+import { WIRE } from '../../src/base/model/wire.ts'
+import { tipOf } from '../../src/consensus/close-ledger.ts'
+import { Consensus } from '../../src/consensus/consensus.ts'
+import type { ConsensusEffect, ConsensusEvent } from '../../src/consensus/events.ts'
+import { SIGNATURE } from '../../test/sim/messages.ts'
+import { hashOf, makeConfig, makeProposal, RESULT } from '../../test/unit/consensus/helpers.ts'
 
 const SIZES = [4, 5, 7, 16, 31, 32, 64, 100]
 const INPUTS = [{ user: hashOf('user'), id: hashOf('input') }]

@@ -4,9 +4,9 @@
  */
 import { readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { parseOptions, readCount } from '../options.js'
-import { measureLatency, quantile } from './measures.js'
-import { closeUsers, connectUsers, startNetwork } from './network.js'
+import { parseOptions, readCount } from '../options.ts'
+import { measureLatency, quantile } from './measures.ts'
+import { closeUsers, connectUsers, startNetwork } from './network.ts'
 
 const NODES = 4
 const SLOW = NODES - 1

@@ -5,12 +5,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { NodeProcess } from '../../dist/cli/devnet/node-process.js'
 import { adminRequest } from '../../dist/operator/admin-api/index.js'
-import { BANK_NAMES } from '../../test/helpers/bank.js'
-import { runCli, runJson } from '../../test/helpers/cli.js'
-import { waitUntil } from '../../test/helpers/wait.js'
-import { parseOptions, readCount, refuse } from '../options.js'
-import { createBankCluster } from './bank/cluster.js'
-import { Loads } from './rival/loads.js'
+import { BANK_NAMES } from '../../test/helpers/bank.ts'
+import { runCli, runJson } from '../../test/helpers/cli.ts'
+import { waitUntil } from '../../test/helpers/wait.ts'
+import { parseOptions, readCount, refuse } from '../options.ts'
+import { createBankCluster } from './bank/cluster.ts'
+import { Loads } from './rival/loads.ts'
 
 const USAGE = `usage: npm run bench store -- [--accounts 1000000] [--bank ${BANK_NAMES.join('|')}]`
 const { values } = parseOptions(USAGE, {

@@ -7,8 +7,8 @@
  */
 import { closeSync, read, writeSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
-import { sweepDeadRuns } from './namespaces.js'
-import { enterNamespace, openTun } from './system.js'
+import { sweepDeadRuns } from './namespaces.ts'
+import { enterNamespace, openTun } from './system.ts'
 
 const MAX_PACKET_BYTES = 65_536
 /** Packets beyond this many queued bytes are dropped, as in a router. */

@@ -1,5 +1,5 @@
-import { adminRequest } from '../../src/operator/admin-api/index.js'
-import type { LabNetwork } from './network.js'
+import { adminRequest } from '../../src/operator/admin-api/index.ts'
+import type { LabNetwork } from './network.ts'
 
 export interface Spread {
   count: number

@@ -4,7 +4,7 @@
  */
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { parentPort, workerData } from 'node:worker_threads'
-import { enterNamespace } from './system.js'
+import { enterNamespace } from './system.ts'
 
 const { namespace, port } = workerData as { namespace: string; port: number }
 

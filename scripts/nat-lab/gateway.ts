@@ -1,5 +1,5 @@
 import type { Worker } from 'node:worker_threads'
-import { startThread } from './thread.js'
+import { startThread } from './thread.ts'
 
 /** A port on the machine's loopback that leads to a port in a network namespace. */
 export class Gateway {

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { run } from './system.js'
+import { run } from './system.ts'
 
 /** Names are hplab-PID-START-NAME. They include the creator's start time, because process ids are reused. */
 const PREFIX = 'hplab'

@@ -2,10 +2,10 @@
 import { mkdtemp, realpath, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Internet } from './internet.js'
-import { Predictions, type Tally } from './predictions.js'
-import { Story, type StoryOptions } from './story.js'
-import type { Topology } from './topology.js'
+import { Internet } from './internet.ts'
+import { Predictions, type Tally } from './predictions.ts'
+import { Story, type StoryOptions } from './story.ts'
+import type { Topology } from './topology.ts'
 
 /** Rejects with the first thing that contradicts the oracle. */
 export async function playTopology(topology: Topology, options: StoryOptions = {}): Promise<Tally | null> {

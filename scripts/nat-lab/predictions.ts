@@ -4,9 +4,9 @@
  * nodes of another build may answer that something is not known.
  */
 import { setTimeout as delay } from 'node:timers/promises'
-import { adminPost, adminRequest, type NodeStatus, type Resilience } from '../../src/operator/admin-api/index.js'
-import { readJson, type Story } from './story.js'
-import type { Machine } from './topology.js'
+import { adminPost, adminRequest, type NodeStatus, type Resilience } from '../../src/operator/admin-api/index.ts'
+import { readJson, type Story } from './story.ts'
+import type { Machine } from './topology.ts'
 
 /** A halt shows only as the lack of an answer. Where a node expects one, the lab waits longer. */
 const HALT_S = 15

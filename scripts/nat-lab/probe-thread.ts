@@ -4,7 +4,7 @@
  */
 import { createSocket, type RemoteInfo } from 'node:dgram'
 import { parentPort, workerData } from 'node:worker_threads'
-import { enterNamespace } from './system.js'
+import { enterNamespace } from './system.ts'
 
 export interface ProbeRequest {
   id: number

@@ -1,6 +1,6 @@
 import type { Worker } from 'node:worker_threads'
-import type { ProbeAnswer, ProbeRequest } from './probe-thread.js'
-import { startThread } from './thread.js'
+import type { ProbeAnswer, ProbeRequest } from './probe-thread.ts'
+import { startThread } from './thread.ts'
 
 const PORT = 3478
 const TIMEOUT_MS = 5_000

@@ -7,11 +7,11 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { adminRequest, type DoctorReport, type NodeStatus, type PeerRow } from '../../src/operator/admin-api/index.js'
-import { MAIN } from '../../test/helpers/node-process.js'
-import { waitUntil } from '../../test/helpers/wait.js'
-import type { Internet } from './internet.js'
-import { canDial, commonRelays, isStranded, type Machine, pathBetween, type Topology, waysTo } from './topology.js'
+import { adminRequest, type DoctorReport, type NodeStatus, type PeerRow } from '../../src/operator/admin-api/index.ts'
+import { MAIN } from '../../test/helpers/node-process.ts'
+import { waitUntil } from '../../test/helpers/wait.ts'
+import type { Internet } from './internet.ts'
+import { canDial, commonRelays, isStranded, type Machine, pathBetween, type Topology, waysTo } from './topology.ts'
 
 const POLL_MS = 1000
 const COMMAND_TIMEOUT_MS = 180_000

@@ -1,5 +1,5 @@
-import type { User } from '../../test/helpers/user.js'
-import type { LabNetwork } from './network.js'
+import type { User } from '../../test/helpers/user.ts'
+import type { LabNetwork } from './network.ts'
 
 export interface Talk {
   /** The newest ledger when it began. */

@@ -2,9 +2,9 @@
  * Draws a small internet and its story from a seed, and says who can reach whom in it. The oracle knows only the
  * topology, and nothing of how nodes find their paths.
  */
-import { Random } from '../../test/sim/random.js'
-import type { Firewall, LinkQuality } from './internet.js'
-import type { NatKind } from './nat.js'
+import { Random } from '../../test/sim/random.ts'
+import type { Firewall, LinkQuality } from './internet.ts'
+import type { NatKind } from './nat.ts'
 
 export interface Machine {
   name: string

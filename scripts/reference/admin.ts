@@ -1,6 +1,6 @@
-import { OPERATIONS } from '../../src/operator/admin-api/requests.js'
-import { READS } from '../../src/operator/admin-api/routes.js'
-import { blocks, table } from './markdown.js'
+import { OPERATIONS } from '../../src/operator/admin-api/requests.ts'
+import { READS } from '../../src/operator/admin-api/routes.ts'
+import { blocks, table } from './markdown.ts'
 
 /** A route stands in the first section whose pattern fits its path. */
 const SECTIONS: [title: string, paths: RegExp][] = [

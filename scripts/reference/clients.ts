@@ -1,7 +1,7 @@
-import { likeJavaScript, PYTHON_CLIENT } from './differences.js'
-import { describeExports } from './exports.js'
-import { CLIENT_OMISSIONS } from './omissions.js'
-import { describePython } from './python.js'
+import { likeJavaScript, PYTHON_CLIENT } from './differences.ts'
+import { describeExports } from './exports.ts'
+import { CLIENT_OMISSIONS } from './omissions.ts'
+import { describePython } from './python.ts'
 
 const GROUPS = {
   'Connect, request and read': [

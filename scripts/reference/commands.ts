@@ -1,8 +1,8 @@
 /** Makes the page of commands from their `--help`, without what that repeats from one command to the next. */
 import { type Command, Help, type Option } from 'commander'
-import { inHelpOrder } from '../../src/cli/start/help-layout.js'
-import { createProgram } from '../../src/cli/start/program.js'
-import { blocks, fenced, table } from './markdown.js'
+import { inHelpOrder } from '../../src/cli/start/help-layout.ts'
+import { createProgram } from '../../src/cli/start/program.ts'
+import { blocks, fenced, table } from './markdown.ts'
 
 const WIDTH = 100
 /** A shorter description is quicker to read again than to look up. */

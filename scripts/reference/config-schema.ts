@@ -1,5 +1,5 @@
-import { CONFIG_KEY_NAMES, CONFIG_KEYS, type ConfigKey } from '../../src/config/keys.js'
-import type { JsonFragment, KeySpec } from '../../src/config/specs.js'
+import { CONFIG_KEY_NAMES, CONFIG_KEYS, type ConfigKey } from '../../src/config/keys.ts'
+import type { JsonFragment, KeySpec } from '../../src/config/specs.ts'
 
 /** The JSON schema (draft 2020-12) of hp.cfg, as it lies in cfg/hp.cfg.schema.json. */
 export function createConfigSchema(): JsonFragment {

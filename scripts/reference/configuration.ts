@@ -1,8 +1,8 @@
-import { contractKeys } from '../../src/config/contract-keys.js'
-import { COMPATIBILITY_KEYS, EVERYDAY_KEYS } from '../../src/config/key-groups.js'
-import { CONFIG_KEY_NAMES, CONFIG_KEYS, type ConfigKey } from '../../src/config/keys.js'
-import { readKeys } from '../../src/config/read-keys.js'
-import { blocks, showDefault, table } from './markdown.js'
+import { contractKeys } from '../../src/config/contract-keys.ts'
+import { COMPATIBILITY_KEYS, EVERYDAY_KEYS } from '../../src/config/key-groups.ts'
+import { CONFIG_KEY_NAMES, CONFIG_KEYS, type ConfigKey } from '../../src/config/keys.ts'
+import { readKeys } from '../../src/config/read-keys.ts'
+import { blocks, showDefault, table } from './markdown.ts'
 
 const FURTHER = ['Node and peers', 'Users', 'Contract'] as const
 const CONTRACT_KEYS = Object.keys({ ...contractKeys, ...readKeys })

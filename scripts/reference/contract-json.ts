@@ -1,8 +1,8 @@
-import { OPTION_ROWS } from '../../src/adapters/options.js'
-import { CONTRACT_JSON_KEYS } from '../../src/cli/project/contract-json.js'
-import { isNeed, NEED_KEYS, SETTING_KEYS } from '../../src/config/program-settings.js'
-import { readPropertyDocs, requireDoc } from './exports.js'
-import { showDefault, table } from './markdown.js'
+import { OPTION_ROWS } from '../../src/adapters/options.ts'
+import { CONTRACT_JSON_KEYS } from '../../src/cli/project/contract-json.ts'
+import { isNeed, NEED_KEYS, SETTING_KEYS } from '../../src/config/program-settings.ts'
+import { readPropertyDocs, requireDoc } from './exports.ts'
+import { showDefault, table } from './markdown.ts'
 
 function describeKeys(): string {
   const docs = readPropertyDocs('cli/project/contract-json.ts', 'ContractJson')

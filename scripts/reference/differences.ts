@@ -1,5 +1,5 @@
 /** The JavaScript references explain each call once. The other languages' pages list signatures, and these differences. */
-import { arrange, blocks, fenced } from './markdown.js'
+import { arrange, blocks, fenced } from './markdown.ts'
 
 /** A page's sections by title. The JavaScript page has a section of the same title. */
 export type Outline = Record<string, { names: readonly string[]; differences?: readonly string[] }>

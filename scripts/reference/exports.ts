@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import ts from 'typescript'
-import { arrange, blocks, fenced, type Groups, table } from './markdown.js'
-import type { Omissions } from './omissions.js'
+import { arrange, blocks, fenced, type Groups, table } from './markdown.ts'
+import type { Omissions } from './omissions.ts'
 
 /** Most readers look for these methods, so they stand before the others. */
 const FIRST_METHODS = ['connect', 'request', 'read', 'subscribe']

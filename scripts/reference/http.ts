@@ -1,6 +1,6 @@
 /** Makes the page of the users' routes from protocols/openapi.json, which test/unit/users/http ties to the server. */
 import { readFileSync } from 'node:fs'
-import { blocks, table } from './markdown.js'
+import { blocks, table } from './markdown.ts'
 
 interface Described {
   $ref?: string

@@ -1,6 +1,6 @@
 /** Reads the public definitions of a Python file by its indentation, so that making the manual needs no Python. */
 import { readFileSync } from 'node:fs'
-import { describeOutline, type Outline } from './differences.js'
+import { describeOutline, type Outline } from './differences.ts'
 
 export interface Definition {
   kind: 'class' | 'def'

@@ -1,8 +1,8 @@
-import type { ConfigKey } from '../../src/config/keys.js'
-import { DEFAULT_USER_LIMITS, type UserLimits } from '../../src/config/user-limits.js'
-import { CloseCode } from '../../src/users/server/close-codes.js'
-import { readPropertyDocs, requireDoc } from './exports.js'
-import { table } from './markdown.js'
+import type { ConfigKey } from '../../src/config/keys.ts'
+import { DEFAULT_USER_LIMITS, type UserLimits } from '../../src/config/user-limits.ts'
+import { CloseCode } from '../../src/users/server/close-codes.ts'
+import { readPropertyDocs, requireDoc } from './exports.ts'
+import { table } from './markdown.ts'
 
 /** For each limit, the key of hp.cfg that sets it, and the code that closes a connection which exceeds it. */
 const LIMITS: Record<keyof UserLimits, { key?: ConfigKey; code?: CloseCode }> = {

@@ -4,11 +4,11 @@ import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import Table from 'cli-table3'
-import { parseOptions, refuse } from '../options.js'
-import { inRunningOrder, Runner, type Step } from './runner.js'
-import { SEARCHES } from './searches.js'
-import { DEFAULT_SEED } from './seeds.js'
-import { RELEASE_STEPS, STEPS } from './steps.js'
+import { parseOptions, refuse } from '../options.ts'
+import { inRunningOrder, Runner, type Step } from './runner.ts'
+import { SEARCHES } from './searches.ts'
+import { DEFAULT_SEED } from './seeds.ts'
+import { RELEASE_STEPS, STEPS } from './steps.ts'
 
 const namesOf = (steps: Step[]): string => steps.map(({ name }) => name).join(' ')
 

@@ -1,7 +1,7 @@
 /** What steps need from the machine. */
 import { readFileSync } from 'node:fs'
-import { PREVIOUS_RELEASE } from '../../test/helpers/old-release.js'
-import type { Need } from './runner.js'
+import { PREVIOUS_RELEASE } from '../../test/helpers/old-release.ts'
+import type { Need } from './runner.ts'
 
 export const program = (name: string): Need => ({ what: name, probe: `command -v ${name}` })
 export const ROOT: Need = { what: 'root', probe: '[ "$(id -u)" = 0 ]' }

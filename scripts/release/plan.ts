@@ -1,5 +1,5 @@
-import { affects } from '../../test/helpers/areas.js'
-import type { Step } from './runner.js'
+import { affects } from '../../test/helpers/areas.ts'
+import type { Step } from './runner.ts'
 
 /** A step, which by default depends on what test/helpers/areas.ts says of its name and of the files in its command. */
 export type Plan = Omit<Step, 'dependsOn'> & Partial<Pick<Step, 'dependsOn'>>

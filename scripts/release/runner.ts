@@ -24,8 +24,8 @@ import {
 import { delimiter, join } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
 import * as v from 'valibot'
-import { drawSeed } from './seeds.js'
-import { Sources } from './sources.js'
+import { drawSeed } from './seeds.ts'
+import { Sources } from './sources.ts'
 
 /** Something that the machine must have. `probe` is a shell command that succeeds if it does. */
 export interface Need {

@@ -1,11 +1,11 @@
 /** The steps that look for bugs with new seeds. They run nightly and in `test:changed`, and never decide on a release. */
-import { OPERATIONS } from '../../test/chaos/histories/scenario.js'
-import { listReleases } from '../../test/helpers/release.js'
-import { tierOf } from '../../test/helpers/tiers.js'
-import { TEST_FILES, textOf } from '../../test/helpers/used-files.js'
-import { PYTHON, program, ROOT, SANDBOX } from './needs.js'
-import { type Plan, toStep } from './plan.js'
-import type { Step } from './runner.js'
+import { OPERATIONS } from '../../test/chaos/histories/scenario.ts'
+import { listReleases } from '../../test/helpers/release.ts'
+import { tierOf } from '../../test/helpers/tiers.ts'
+import { TEST_FILES, textOf } from '../../test/helpers/used-files.ts'
+import { PYTHON, program, ROOT, SANDBOX } from './needs.ts'
+import { type Plan, toStep } from './plan.ts'
+import type { Step } from './runner.ts'
 
 /** These draw scenes, and compare what happens with what was predicted. CI gives them only a few seeds. */
 const VERDICTS = [

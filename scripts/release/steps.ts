@@ -1,13 +1,13 @@
 /** The steps of the release check. None draws a seed, so each run plays the same scenes. */
-import { affects, checkOfTest } from '../../test/helpers/areas.js'
-import { tierOf } from '../../test/helpers/tiers.js'
-import { TEST_FILES } from '../../test/helpers/used-files.js'
-import { CGROUP_V1, COMMITTED, HISTORY, LONG_NEEDS, MALLOC_DEBUG, MICROMAMBA, ROOT, SANDBOX, X64 } from './needs.js'
-import { type Plan, toStep } from './plan.js'
-import type { DependsOn, Step } from './runner.js'
-import { SEARCHES } from './searches.js'
-import { KNOWN_SEEDS } from './seeds.js'
-import { dealOtherFiles, SERIAL_PARTS } from './test-files.js'
+import { affects, checkOfTest } from '../../test/helpers/areas.ts'
+import { tierOf } from '../../test/helpers/tiers.ts'
+import { TEST_FILES } from '../../test/helpers/used-files.ts'
+import { CGROUP_V1, COMMITTED, HISTORY, LONG_NEEDS, MALLOC_DEBUG, MICROMAMBA, ROOT, SANDBOX, X64 } from './needs.ts'
+import { type Plan, toStep } from './plan.ts'
+import type { DependsOn, Step } from './runner.ts'
+import { SEARCHES } from './searches.ts'
+import { KNOWN_SEEDS } from './seeds.ts'
+import { dealOtherFiles, SERIAL_PARTS } from './test-files.ts'
 
 const dependenciesOf =
   (test: string): DependsOn =>

@@ -1,6 +1,6 @@
 /** Divides the long tier among the steps of the release check. */
-import { tierOf } from '../../test/helpers/tiers.js'
-import { TEST_FILES } from '../../test/helpers/used-files.js'
+import { tierOf } from '../../test/helpers/tiers.ts'
+import { TEST_FILES } from '../../test/helpers/used-files.ts'
 
 const LONG_FILES = TEST_FILES.filter((file) => tierOf(file) === 'long')
 

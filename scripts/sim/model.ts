@@ -1,6 +1,6 @@
 /** Visits every state of the model of the voting rules. See docs/development/simulator.md. */
-import { importBundled } from '../../test/sim/bundle.js'
-import { parseOptions, readCount, refuse } from '../options.js'
+import { importBundled } from '../../test/sim/bundle.ts'
+import { parseOptions, readCount, refuse } from '../options.ts'
 
 const USAGE = 'usage: npm run sim model -- [--n 4,5,6] [--threshold 67] [--ledgers 3] [--broken TEXT]'
 
@@ -13,7 +13,7 @@ const { values } = parseOptions(USAGE, {
   }
 })
 const { BROKEN, explore, rulesFor } =
-  await importBundled<typeof import('../../test/sim/model/index.js')>('test/sim/model/index.ts')
+  await importBundled<typeof import('../../test/sim/model/index.ts')>('test/sim/model/index.ts')
 
 const sizes = values.n.split(',').map((n) => readCount(n, 'n', 1))
 const threshold = readCount(values.threshold, 'threshold', 67)

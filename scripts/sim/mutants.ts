@@ -1,8 +1,8 @@
 /** Tells which run or test finds each deliberate fault. See docs/development/simulator.md. */
 import Table from 'cli-table3'
-import { readKillers, writeKillers } from '../../test/sim/killers.js'
-import { parseOptions, readCount, refuse } from '../options.js'
-import { SimPool } from './pool.js'
+import { readKillers, writeKillers } from '../../test/sim/killers.ts'
+import { parseOptions, readCount, refuse } from '../options.ts'
+import { SimPool } from './pool.ts'
 
 const { values } = parseOptions('usage: npm run sim mutants -- [--only TEXT,TEXT] [--jobs 1] [--record]', {
   options: {

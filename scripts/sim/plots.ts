@@ -1,9 +1,9 @@
 /** Lets a lying validator search for attacks on the real driver, pool and fetcher. See docs/development/simulator.md. */
 import { resolve } from 'node:path'
-import { WIRE } from '../../src/base/model/wire.js'
-import { loadPlotter } from '../../test/sim/plots/load.js'
-import { PLOT_MUTANTS } from '../../test/sim/plots/mutants.js'
-import { parseOptions, readCount, refuse } from '../options.js'
+import { WIRE } from '../../src/base/model/wire.ts'
+import { loadPlotter } from '../../test/sim/plots/load.ts'
+import { PLOT_MUTANTS } from '../../test/sim/plots/mutants.ts'
+import { parseOptions, readCount, refuse } from '../options.ts'
 
 const USAGE = `usage: npm run sim plots -- [--aim stop,outage,veto] [--n 4] [--wire VERSION] [--seed 1] [--count 1] [--games 2000]
          [--mutant TEXT | --sources DIR] [--story]`

@@ -1,7 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
-import { bundle } from '../../test/sim/bundle.js'
-import type { Answer, Tasks } from './worker.js'
+import { bundle } from '../../test/sim/bundle.ts'
+import type { Answer, Tasks } from './worker.ts'
 
 /** Garbage is collected seldom and in one piece, because pauses do not matter here. */
 const FLAGS = [

@@ -1,7 +1,7 @@
 /** Lets a Byzantine validator search for attacks on the real cores. See docs/development/simulator.md. */
-import { WIRE } from '../../src/base/model/wire.js'
-import { importBundled } from '../../test/sim/bundle.js'
-import { parseOptions, readCount, refuse } from '../options.js'
+import { WIRE } from '../../src/base/model/wire.ts'
+import { importBundled } from '../../test/sim/bundle.ts'
+import { parseOptions, readCount, refuse } from '../options.ts'
 
 /** The newest version and the two before it. */
 const WIRES = [WIRE.newest - 2, WIRE.newest - 1, WIRE.newest].join()
@@ -22,7 +22,7 @@ const { values } = parseOptions(USAGE, {
   }
 })
 const { CORE, GOALS, isWon, loadMutant, SEARCH_MUTANTS, search, summarize, tell } =
-  await importBundled<typeof import('../../test/sim/search/index.js')>('test/sim/search/index.ts')
+  await importBundled<typeof import('../../test/sim/search/index.ts')>('test/sim/search/index.ts')
 
 const goal = GOALS.find((each) => each === values.goal) ?? refuse(`--goal is one of ${GOALS.join(', ')}`)
 const sizes = values.n.split(',').map((n) => readCount(n, 'n', 4))

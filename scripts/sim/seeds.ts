@@ -1,13 +1,13 @@
 /** Runs seeds of either simulator: see docs/development/simulator.md. */
-import { MARKS } from '../../test/sim/marks.js'
-import type { Profile } from '../../test/sim/profile.js'
-import { WHOLE_MARKS } from '../../test/sim/whole/marks.js'
-import type { WholeProfile } from '../../test/sim/whole/profile.js'
-import type { WholeOutcome } from '../../test/sim/whole/whole-world.js'
-import type { Outcome } from '../../test/sim/world.js'
-import { parseOptions, readCount, refuse } from '../options.js'
-import { SimPool } from './pool.js'
-import { runSeeds, type Simulator } from './runs.js'
+import { MARKS } from '../../test/sim/marks.ts'
+import type { Profile } from '../../test/sim/profile.ts'
+import { WHOLE_MARKS } from '../../test/sim/whole/marks.ts'
+import type { WholeProfile } from '../../test/sim/whole/profile.ts'
+import type { WholeOutcome } from '../../test/sim/whole/whole-world.ts'
+import type { Outcome } from '../../test/sim/world.ts'
+import { parseOptions, readCount, refuse } from '../options.ts'
+import { SimPool } from './pool.ts'
+import { runSeeds, type Simulator } from './runs.ts'
 
 function readProfile(text: string | undefined): object {
   if (text === undefined) return {}

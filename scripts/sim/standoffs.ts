@@ -1,8 +1,8 @@
 /** Tries every combination of pledges and locks on the real cores. See docs/development/simulator.md. */
 
-import { WIRE } from '../../src/base/model/wire.js'
-import { importBundled } from '../../test/sim/bundle.js'
-import { parseOptions, readCount, refuse } from '../options.js'
+import { WIRE } from '../../src/base/model/wire.ts'
+import { importBundled } from '../../test/sim/bundle.ts'
+import { parseOptions, readCount, refuse } from '../options.ts'
 
 const { values } = parseOptions(
   'usage: npm run sim standoffs -- [--n 4,5,6,7,8] [--wire VERSION] [--threshold 67] [--locks]',
@@ -16,7 +16,7 @@ const { values } = parseOptions(
   }
 )
 const { CORE, tryStandoffs } =
-  await importBundled<typeof import('../../test/sim/search/index.js')>('test/sim/search/index.ts')
+  await importBundled<typeof import('../../test/sim/search/index.ts')>('test/sim/search/index.ts')
 
 const wire = readCount(values.wire, 'wire', 2)
 const threshold = readCount(values.threshold, 'threshold', 67)

@@ -1,11 +1,11 @@
 /** One process of a SimPool. */
-import { CORE, shrink, simulate } from '../../test/sim/index.js'
-import type { Profile } from '../../test/sim/profile.js'
-import { judgeMutant, MUTANT_NAMES } from '../../test/sim/verdicts.js'
-import { loadProgram, shrinkWhole, simulateWhole } from '../../test/sim/whole/index.js'
-import type { WholeProfile } from '../../test/sim/whole/profile.js'
-import type { WholeOptions } from '../../test/sim/whole/whole-world.js'
-import type { RunOptions } from '../../test/sim/world.js'
+import { CORE, shrink, simulate } from '../../test/sim/index.ts'
+import type { Profile } from '../../test/sim/profile.ts'
+import { judgeMutant, MUTANT_NAMES } from '../../test/sim/verdicts.ts'
+import { loadProgram, shrinkWhole, simulateWhole } from '../../test/sim/whole/index.ts'
+import type { WholeProfile } from '../../test/sim/whole/profile.ts'
+import type { WholeOptions } from '../../test/sim/whole/whole-world.ts'
+import type { RunOptions } from '../../test/sim/world.ts'
 
 const TASKS = {
   runCore: (seed: number, options: RunOptions) => simulate(CORE, seed, options),

@@ -18,7 +18,7 @@ import type { ReplayReport } from '../../dist/cli/debug/replay/replay.js'
 import { contractPaths, loadConfig } from '../../dist/config/index.js'
 import { decodeRecord, type Entry, encodeRecord, RECORD_HEAD } from '../../dist/sdk/node/party-record.js'
 import { LedgerStore } from '../../dist/storage/ledger/store.js'
-import type { Wallet } from './wallet.js'
+import type { Wallet } from './wallet.ts'
 
 const CLI = fileURLToPath(new URL('../../dist/cli/bin.cjs', import.meta.url))
 

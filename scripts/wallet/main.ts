@@ -3,10 +3,10 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { parseOptions, readCount } from '../options.js'
-import { runScene } from './scene.js'
-import treasury from './treasury.js'
-import type { Wallet } from './wallet.js'
+import { parseOptions, readCount } from '../options.ts'
+import { runScene } from './scene.ts'
+import treasury from './treasury.ts'
+import type { Wallet } from './wallet.ts'
 
 const { values } = parseOptions('usage: npm run wallet -- [--wallet MODULE] [--payments 1000] [--keep NEW_DIR]', {
   options: { wallet: { type: 'string' }, payments: { type: 'string', default: '1000' }, keep: { type: 'string' } }

@@ -13,10 +13,10 @@ import { createKeyPair } from '../../dist/base/crypto/index.js'
 import { HotPocketClient } from '../../dist/client/node.js'
 import { loadConfig } from '../../dist/config/index.js'
 import { adminRequest } from '../../dist/operator/admin-api/index.js'
-import { createDevnet } from '../bench/rival/hp.js'
-import { audit, BACKUP, EXPORT, runCommand } from './audit.js'
-import { type Heard, judge, valuesIn } from './check.js'
-import type { Wallet } from './wallet.js'
+import { createDevnet } from '../bench/rival/hp.ts'
+import { audit, BACKUP, EXPORT, runCommand } from './audit.ts'
+import { type Heard, judge, valuesIn } from './check.ts'
+import type { Wallet } from './wallet.ts'
 
 const VALIDATORS = 4
 const [STALLING, DOWN] = [2, 3]

@@ -1,5 +1,5 @@
 /** An unsafe treasury, on which the check must fail. It signs each payment in the request that takes its number. */
-import { createTreasury } from './treasury.js'
+import { createTreasury } from './treasury.ts'
 
 const ANSWER = '    return describe(ask.id, orderOf(ask.id, ledger))\n  },'
 

@@ -6,8 +6,8 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import type { Share } from './check.js'
-import type { Wallet } from './wallet.js'
+import type { Share } from './check.ts'
+import type { Wallet } from './wallet.ts'
 
 interface Transaction {
   Sequence: number

@@ -1,5 +1,5 @@
 import type { HotPocketClient } from '../../dist/client/node.js'
-import type { Share } from './check.js'
+import type { Share } from './check.ts'
 
 /** What `npm run wallet` needs to know of a wallet. A module's default export is such an object. */
 export interface Wallet {

@@ -6,7 +6,7 @@
  * unknown key is passed on, and is no error.
  */
 import { unescape as decodeEscapes } from 'node:querystring'
-import { ADAPTER_FILE, ADAPTER_NAMES, type AdaptedCommand, OPTION_ROWS, type Option } from './options.js'
+import { ADAPTER_FILE, ADAPTER_NAMES, type AdaptedCommand, OPTION_ROWS, type Option } from './options.ts'
 
 type Pair = [key: string, text: string]
 

@@ -3,8 +3,8 @@
  * user could make a ledger exceed the node's limits on time or output, which would fail everybody's requests.
  */
 import { isUtf8 } from 'node:buffer'
-import { limits } from '../sdk/contract.js'
-import { openRequestsOf } from './options.js'
+import { limits } from '../sdk/contract.ts'
+import { openRequestsOf } from './options.ts'
 
 /** The most that a program may answer to one request. */
 export const ANSWER_BYTES_MAX = 4 * 1024 * 1024

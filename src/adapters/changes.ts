@@ -4,12 +4,12 @@
  * request must be undone, and to notice writes that come after a response.
  */
 import * as fs from 'node:fs'
-import { isLogOfScript } from './database-logs.js'
-import { readStart, withFile } from './file-blocks.js'
-import { hasCoarseTime, SECOND_NS } from './file-clock.js'
-import { orElse } from './machine.js'
+import { isLogOfScript } from './database-logs.ts'
+import { readStart, withFile } from './file-blocks.ts'
+import { hasCoarseTime, SECOND_NS } from './file-clock.ts'
+import { orElse } from './machine.ts'
 
-export { fileClock, nextFileTime } from './file-clock.js'
+export { fileClock, nextFileTime } from './file-clock.ts'
 
 /** True for the files that SQLite changes even when it only reads a database in WAL mode. */
 export const isMadeByReading = (path: string, size: bigint | undefined): boolean =>

@@ -3,8 +3,8 @@
  * a log asks here first. A wrong yes costs a ledger or a proposal, and a wrong no loses data.
  */
 import * as fs from 'node:fs'
-import { readStart } from './file-blocks.js'
-import { orElse } from './machine.js'
+import { readStart } from './file-blocks.ts'
+import { orElse } from './machine.ts'
 
 const NAMES = [
   // LevelDB, RocksDB, Pebble and Kafka number their logs. A date names a log of messages.

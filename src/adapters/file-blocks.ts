@@ -1,7 +1,7 @@
 /** Compares and copies files block by block, so that a small change of a large file costs little. */
 import { createHash } from 'node:crypto'
 import * as fs from 'node:fs'
-import { orElse } from './machine.js'
+import { orElse } from './machine.ts'
 
 /** The node numbers a file's changed blocks by this size too (protocols/resident.md). */
 export const BLOCK_BYTES = 64 * 1024

@@ -10,8 +10,8 @@ import { randomUUID } from 'node:crypto'
 import * as fs from 'node:fs'
 import { dirname } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { isWritable } from './files.js'
-import { orElse } from './machine.js'
+import { isWritable } from './files.ts'
+import { orElse } from './machine.ts'
 
 export const SECOND_NS = 1_000_000_000n
 /** The types of ext4, XFS, Btrfs and tmpfs. */

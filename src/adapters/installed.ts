@@ -4,9 +4,9 @@
  */
 import * as fs from 'node:fs'
 import { basename, resolve } from 'node:path'
-import { withFile } from './file-blocks.js'
-import { mayAccess } from './files.js'
-import { findBin, findCommand } from './program.js'
+import { withFile } from './file-blocks.ts'
+import { mayAccess } from './files.ts'
+import { findBin, findCommand } from './program.ts'
 
 const SHEBANG_BYTES = 256
 

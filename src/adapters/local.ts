@@ -10,8 +10,8 @@
  */
 import * as fs from 'node:fs'
 import { dirname, join } from 'node:path'
-import { isDataPath, isThere } from './data.js'
-import { listEntries } from './files.js'
+import { isDataPath, isThere } from './data.ts'
+import { listEntries } from './files.ts'
 
 export const LOCAL_PATHS_MAX = 64
 /** What rotation adds to the name of a log, as in app.log.1 or app.log-2030-01-31.gz. */

@@ -6,16 +6,16 @@
  *
  * docs/adapters.md is the manual, and protocols/adapters.md the specification.
  */
-import { type Ledger, limits, Refusal, type Request, serve } from '../sdk/contract.js'
-import { marks } from '../sdk/node/marks.js'
-import { parseArguments } from './arguments.js'
-import { followStateClock } from './file-clock.js'
-import { HttpAdapter } from './http/adapter.js'
-import { budgetMsOf, DEFAULT_OPTIONS } from './options.js'
-import { failLedger, flushWarnings } from './program.js'
-import { StdioAdapter } from './stdio/adapter.js'
-import { runWasi } from './wasi.js'
-import { world } from './world.js'
+import { type Ledger, limits, Refusal, type Request, serve } from '../sdk/contract.ts'
+import { marks } from '../sdk/node/marks.ts'
+import { parseArguments } from './arguments.ts'
+import { followStateClock } from './file-clock.ts'
+import { HttpAdapter } from './http/adapter.ts'
+import { budgetMsOf, DEFAULT_OPTIONS } from './options.ts'
+import { failLedger, flushWarnings } from './program.ts'
+import { StdioAdapter } from './stdio/adapter.ts'
+import { runWasi } from './wasi.ts'
+import { world } from './world.ts'
 
 const args = process.argv.slice(2)
 if (args[0] === 'wasi') process.exit(await runWasi(args.slice(1)))

@@ -14,8 +14,8 @@
 import { createHash } from 'node:crypto'
 import * as fs from 'node:fs'
 import { basename, join } from 'node:path'
-import { isThere, SEED_DATA } from './data.js'
-import { type Entry, parentOf } from './mirror-plan.js'
+import { isThere, SEED_DATA } from './data.ts'
+import { type Entry, parentOf } from './mirror-plan.ts'
 
 export const TMP_PLACE = '/tmp/hp-program'
 /** The modification time of everything in the mirror. It is the same on all nodes, and any change shows. */

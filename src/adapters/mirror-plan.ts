@@ -11,7 +11,7 @@
  */
 import * as fs from 'node:fs'
 import { dirname, join } from 'node:path'
-import { BYTECODE, isThere, SEED_DATA } from './data.js'
+import { BYTECODE, isThere, SEED_DATA } from './data.ts'
 
 export const CODE = /\.([cm]?js|py|php|rb|pl|lua|sh|jar|class|so|node|wasm)$/
 /** Entry points also have these extensions, or none. */

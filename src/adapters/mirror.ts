@@ -19,13 +19,13 @@
  */
 import * as fs from 'node:fs'
 import { basename, dirname, extname, join, resolve } from 'node:path'
-import { BYTECODE, FOLDER_MARK, findFirstContent, innerPathOf, isThere, provideData, provideFolder } from './data.js'
-import { type Entries, findBelow, findWritten, isWritable, listEntries, roomIn } from './files.js'
-import { isAmong, placeLocalPaths } from './local.js'
-import { IS_SANDBOXED, listHeldPaths, orElse } from './machine.js'
-import { groupByFolder, isUntouched, MirrorCode, TMP_PLACE } from './mirror-code.js'
-import { bytesOf, CODE, type Entry, fitInto, parentOf, planMirror } from './mirror-plan.js'
-import { type AdapterOptions, MIRROR_FOLDER } from './options.js'
+import { BYTECODE, FOLDER_MARK, findFirstContent, innerPathOf, isThere, provideData, provideFolder } from './data.ts'
+import { type Entries, findBelow, findWritten, isWritable, listEntries, roomIn } from './files.ts'
+import { isAmong, placeLocalPaths } from './local.ts'
+import { IS_SANDBOXED, listHeldPaths, orElse } from './machine.ts'
+import { groupByFolder, isUntouched, MirrorCode, TMP_PLACE } from './mirror-code.ts'
+import { bytesOf, CODE, type Entry, fitInto, parentOf, planMirror } from './mirror-plan.ts'
+import { type AdapterOptions, MIRROR_FOLDER } from './options.ts'
 
 /** An idle ledger may spend this long on the copy of the code. */
 const IDLE_COPY_MS = 5000

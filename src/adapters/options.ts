@@ -3,11 +3,11 @@
  * the command line (arguments.ts) and the reference are derived from that table. A changed default needs a row in
  * src/cli/project/adapters/changed-defaults.ts.
  */
-import { DATA_PATHS_MAX, isDataPath } from './data.js'
-import { DEFAULT_DISPOSABLE, DISPOSABLE_MAX, isDisposableEntry } from './http/disposable.js'
-import { PORT_RULES } from './http/port-choice.js'
-import { checkPatternIntent, isPathPattern, WRITING_PATHS_MAX } from './http/writing-paths.js'
-import { isLocalPath, LOCAL_PATHS_MAX } from './local.js'
+import { DATA_PATHS_MAX, isDataPath } from './data.ts'
+import { DEFAULT_DISPOSABLE, DISPOSABLE_MAX, isDisposableEntry } from './http/disposable.ts'
+import { PORT_RULES } from './http/port-choice.ts'
+import { checkPatternIntent, isPathPattern, WRITING_PATHS_MAX } from './http/writing-paths.ts'
+import { isLocalPath, LOCAL_PATHS_MAX } from './local.ts'
 
 export const ADAPTER_NAMES = ['stdio', 'http'] as const
 export type AdapterName = (typeof ADAPTER_NAMES)[number]

@@ -3,7 +3,7 @@
  * and records where and when it writes. `check` derives its proposals for contract.json from it.
  */
 import { writeFileSync } from 'node:fs'
-import type { HttpRequest, HttpResponse } from './http/message.js'
+import type { HttpRequest, HttpResponse } from './http/message.ts'
 
 /** A file that the server has written by a timer, after it had responded and gone quiet. */
 export interface LateWrite {

@@ -6,11 +6,11 @@
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process'
 import { existsSync, readFileSync, realpathSync } from 'node:fs'
 import { basename, isAbsolute, join, resolve } from 'node:path'
-import { marks } from '../sdk/node/marks.js'
-import { orElse } from './machine.js'
-import { ADAPTER_FILE } from './options.js'
-import { PROGRAM_VARIABLES, wasiVariables } from './wasi.js'
-import { world } from './world.js'
+import { marks } from '../sdk/node/marks.ts'
+import { orElse } from './machine.ts'
+import { ADAPTER_FILE } from './options.ts'
+import { PROGRAM_VARIABLES, wasiVariables } from './wasi.ts'
+import { world } from './world.ts'
 
 /**
  * The part of the memory limit that is reserved for the adapter, so that a greedy program fails without taking the

@@ -7,9 +7,9 @@
  */
 
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises'
-import { runningNow } from '../sdk/node/running-clock.js'
-import { isAlive, listThreads, type Thread } from './machine.js'
-import { signalQuietly } from './program.js'
+import { runningNow } from '../sdk/node/running-clock.ts'
+import { isAlive, listThreads, type Thread } from './machine.ts'
+import { signalQuietly } from './program.ts'
 
 /**
  * The first polls use no timer, because most programs are quiet within microseconds and a timer takes a millisecond.

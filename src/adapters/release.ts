@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { ADAPTER_FILE } from './options.js'
+import { ADAPTER_FILE } from './options.ts'
 
 const STATEMENT = /hp-p2p adapter, version (\d+)\.(\d+)\.\S+\s*$/
 const TAIL_BYTES = 128

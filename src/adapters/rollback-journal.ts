@@ -10,9 +10,9 @@
  * corrupt without it (sqlite.org/howtocorrupt.html, "Deleting a hot journal").
  */
 import * as fs from 'node:fs'
-import { withFile } from './file-blocks.js'
-import type { OpenFile } from './machine.js'
-import { locksOn } from './wal.js'
+import { withFile } from './file-blocks.ts'
+import type { OpenFile } from './machine.ts'
+import { locksOn } from './wal.ts'
 
 /** An exclusive lock is a write lock that reaches the last of the database's lock bytes. */
 const EXCLUSIVE_LOCK = /^WRITE \d+ 1073742335$/

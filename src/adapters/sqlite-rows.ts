@@ -8,10 +8,10 @@
  * The format is that of sqlite.org/fileformat2.html, sections 1 and 2.
  */
 import * as fs from 'node:fs'
-import type { Committed } from '../sdk/node/committed-pages.js'
-import { BLOCK_BYTES, withFile } from './file-blocks.js'
-import { orElse } from './machine.js'
-import { readCommitted } from './wal.js'
+import type { Committed } from '../sdk/node/committed-pages.ts'
+import { BLOCK_BYTES, withFile } from './file-blocks.ts'
+import { orElse } from './machine.ts'
+import { readCommitted } from './wal.ts'
 
 const HEADER_BYTES = 100
 const AT = { pageSize: 16, reserved: 20, freeList: 32 }

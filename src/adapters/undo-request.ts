@@ -5,9 +5,9 @@
  * the request. protocols/retries.md is the specification.
  */
 import { writeFileSync } from 'node:fs'
-import { running } from '../sdk/node/ledger-secrets.js'
-import { marks } from '../sdk/node/marks.js'
-import { flushWarnings } from './program.js'
+import { running } from '../sdk/node/ledger-secrets.ts'
+import { marks } from '../sdk/node/marks.ts'
+import { flushWarnings } from './program.ts'
 
 /** The descriptor of a resident program's frames to the node. */
 const TO_NODE = 4

@@ -15,7 +15,7 @@
  * sqlite.org/walformat.html, section 2.1, has the layout. Numbers are in the machine's byte order, which is little-endian
  * on every platform that a node runs on.
  */
-import { INDEX_HEAD_BYTES, INDEX_VERSION } from '../sdk/node/committed-pages.js'
+import { INDEX_HEAD_BYTES, INDEX_VERSION } from '../sdk/node/committed-pages.ts'
 
 /** The size of an index for up to 4,062 frames. */
 export const INDEX_BYTES = 32_768

@@ -17,11 +17,11 @@ import {
   FRAME_HEAD_BYTES,
   LOG_HEAD_BYTES,
   pageBytesOf
-} from '../sdk/node/committed-pages.js'
-import { withFile } from './file-blocks.js'
-import { findBelow } from './files.js'
-import type { OpenFile } from './machine.js'
-import { type DatabaseShape, decodeGeneration, encodeEmptyIndex, INDEX_BYTES, updateChecksum } from './wal-index.js'
+} from '../sdk/node/committed-pages.ts'
+import { withFile } from './file-blocks.ts'
+import { findBelow } from './files.ts'
+import type { OpenFile } from './machine.ts'
+import { type DatabaseShape, decodeGeneration, encodeEmptyIndex, INDEX_BYTES, updateChecksum } from './wal-index.ts'
 
 /** The lowest bit says that the checksums take words as big-endian. */
 const MAGIC = 0x377f0682

@@ -2,8 +2,8 @@
 import { createHash, randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
-import { running } from '../sdk/node/ledger-secrets.js'
-import { deriveSeed } from './secret.js'
+import { running } from '../sdk/node/ledger-secrets.ts'
+import { deriveSeed } from './secret.ts'
 
 /** The compiler knows WebAssembly only together with the types of browsers. */
 declare const WebAssembly: {

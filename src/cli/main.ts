@@ -1,12 +1,12 @@
 #!/usr/bin/env node
 /** The entry point of the bundled program: runs one command line, and exits once its output is flushed. */
 import { basename } from 'node:path'
-import { keepWakingThreadPool } from '../base/system/wake-thread-pool.js'
-import { errorCodeOf, messageOf } from '../base/util/thrown.js'
-import { EXIT, lostOutput } from './errors.js'
-import { exitNow } from './start/exit.js'
-import { runProgram } from './start/run-program.js'
-import { queueOutput } from './terminal/output-queue.js'
+import { keepWakingThreadPool } from '../base/system/wake-thread-pool.ts'
+import { errorCodeOf, messageOf } from '../base/util/thrown.ts'
+import { EXIT, lostOutput } from './errors.ts'
+import { exitNow } from './start/exit.ts'
+import { runProgram } from './start/run-program.ts'
+import { queueOutput } from './terminal/output-queue.ts'
 
 /** Exits once stdout and stderr are flushed, because writes to a pipe may still be pending. */
 function exitWith(code: number): void {

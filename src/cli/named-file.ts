@@ -1,24 +1,24 @@
 /** The files that a user names on the command line. The name `-` means standard input or standard output. */
 import { constants, fstatSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
-import { hasLeftRoot } from '../base/system/credentials.js'
-import { withOpen } from '../base/util/files.js'
-import { formatBytes } from '../base/util/format.js'
-import { decodeSavedText, NOT_UTF8 } from '../base/util/saved-text.js'
-import { sendTo } from '../base/util/send.js'
-import { errorCodeOf, messageOf } from '../base/util/thrown.js'
-import type { ArchiveSource } from '../operator/backup/archive.js'
-import { CliError, EXIT, lostOutput, usageError } from './errors.js'
-import type { WriteArchive } from './operator/order-archive.js'
-import { mayAccess } from './sudo/become.js'
-import { isBeyondNode, openOperatorFile, requireNewFile, saveOperatorFile } from './sudo/operator-files.js'
+import { hasLeftRoot } from '../base/system/credentials.ts'
+import { withOpen } from '../base/util/files.ts'
+import { formatBytes } from '../base/util/format.ts'
+import { decodeSavedText, NOT_UTF8 } from '../base/util/saved-text.ts'
+import { sendTo } from '../base/util/send.ts'
+import { errorCodeOf, messageOf } from '../base/util/thrown.ts'
+import type { ArchiveSource } from '../operator/backup/archive.ts'
+import { CliError, EXIT, lostOutput, usageError } from './errors.ts'
+import type { WriteArchive } from './operator/order-archive.ts'
+import { mayAccess } from './sudo/become.ts'
+import { isBeyondNode, openOperatorFile, requireNewFile, saveOperatorFile } from './sudo/operator-files.ts'
 
 export const STDIO = '-'
 const TEXT_BYTES_MAX = 256 * 1024 * 1024
 const REASONS: Record<string, string> = { ENOENT: 'there is no such file', EISDIR: 'it is a folder' }
 
 /** It loads machine code, which most commands do not need. */
-const loadReserve = () => import('../base/system/disk-reserve.js')
+const loadReserve = () => import('../base/system/disk-reserve.ts')
 
 export const describeFile = (path: string): string => (path === STDIO ? 'the standard input' : path)
 

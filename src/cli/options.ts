@@ -4,12 +4,12 @@ import { stat } from 'node:fs/promises'
 import { isIP } from 'node:net'
 import { basename, join } from 'node:path'
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { BARE_ID_PROVES_NOTHING, bareIdOf, NETWORK_ID_RULE } from '../base/model/network-id.js'
-import { hasLeftRoot } from '../base/system/credentials.js'
-import { findNodeProcess } from '../base/system/directory-lock.js'
-import { asOwnerOf, closedError } from '../base/system/directory-owner.js'
-import { shellWord } from '../base/util/shell-word.js'
-import { errorCodeOf } from '../base/util/thrown.js'
+import { BARE_ID_PROVES_NOTHING, bareIdOf, NETWORK_ID_RULE } from '../base/model/network-id.ts'
+import { hasLeftRoot } from '../base/system/credentials.ts'
+import { findNodeProcess } from '../base/system/directory-lock.ts'
+import { asOwnerOf, closedError } from '../base/system/directory-owner.ts'
+import { shellWord } from '../base/util/shell-word.ts'
+import { errorCodeOf } from '../base/util/thrown.ts'
 import {
   adviseOnNoNode,
   contractPaths,
@@ -19,11 +19,11 @@ import {
   peerToMultiaddr,
   refuseHalfMoved,
   refuseLostConfig
-} from '../config/index.js'
-import { CliError, EXIT, usageError } from './errors.js'
-import { DEV_NETWORK } from './project/build.js'
-import { isServiceDir, listServiceDirs } from './service/places.js'
-import { readPastedId } from './terminal/pasted.js'
+} from '../config/index.ts'
+import { CliError, EXIT, usageError } from './errors.ts'
+import { DEV_NETWORK } from './project/build.ts'
+import { isServiceDir, listServiceDirs } from './service/places.ts'
+import { readPastedId } from './terminal/pasted.ts'
 
 export interface JsonOption {
   json?: boolean

@@ -1,8 +1,8 @@
 /** A shell creates the file of `command > file` with the umask, which usually lets every account read it. */
 import { fchmodSync, fstatSync } from 'node:fs'
 import type { Command } from 'commander'
-import { CliError } from './errors.js'
-import { pathOf } from './start/help-layout.js'
+import { CliError } from './errors.ts'
+import { pathOf } from './start/help-layout.ts'
 
 const STDOUT = 1
 /** These print an invitation, a token, or what was sealed. */

@@ -2,8 +2,8 @@ import { rmSync } from 'node:fs'
 import { realpath } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { removeTree } from '../base/util/remove-tree.js'
-import { makeUniqueDir } from '../base/util/unique-dir.js'
+import { removeTree } from '../base/util/remove-tree.ts'
+import { makeUniqueDir } from '../base/util/unique-dir.ts'
 
 /** Runs `work` in a temporary folder, and removes whatever a contract has left there. */
 export async function inWorkFolder<T>(name: string, work: (folder: string) => Promise<T>): Promise<T> {

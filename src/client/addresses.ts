@@ -1,6 +1,6 @@
 /** Reads the addresses of nodes. A port for users speaks WebSocket and HTTP, so either scheme names it. */
-import { orElse } from '../base/util/thrown.js'
-import { HotPocketClientError } from './errors.js'
+import { orElse } from '../base/util/thrown.ts'
+import { HotPocketClientError } from './errors.ts'
 
 const SCHEME = /^(?:ws|http)(s?):\/\/(?=[^/])/i
 

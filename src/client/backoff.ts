@@ -1,4 +1,4 @@
-import { backoffAfter, pause } from '../base/util/pause.js'
+import { backoffAfter, pause } from '../base/util/pause.ts'
 
 /** A connection that lasts this long resets the backoff. */
 const GOOD_CONNECTION_MS = 5_000

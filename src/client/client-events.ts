@@ -1,10 +1,10 @@
 /** The events that an application can listen for on a client, and the emitter that filters and decodes them. */
 
-import { isFrame, NO_ID, splitFrames } from '../base/codec/frames.js'
-import { Emitter } from '../base/util/collections/emitter.js'
-import type { HotPocketClientError } from './errors.js'
-import { decodeAnswer } from './frames.js'
-import type { Notice } from './messages.js'
+import { isFrame, NO_ID, splitFrames } from '../base/codec/frames.ts'
+import { Emitter } from '../base/util/collections/emitter.ts'
+import type { HotPocketClientError } from './errors.ts'
+import { decodeAnswer } from './frames.ts'
+import type { Notice } from './messages.ts'
 
 /** What the contract wrote to the user. */
 export interface Output {

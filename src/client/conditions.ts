@@ -1,7 +1,7 @@
 /** Remembers what the current node has said is wrong with it, and adds that to the errors which it explains. */
 
-import { type ClientErrorCode, HotPocketClientError } from './errors.js'
-import type { Notice } from './messages.js'
+import { type ClientErrorCode, HotPocketClientError } from './errors.ts'
+import type { Notice } from './messages.ts'
 
 export type Duty = 'requests' | 'reads'
 

@@ -3,21 +3,21 @@
  * after a loss, and fails over when another part of the client gives up on a node. At most one connection is in use.
  * While that is to an untrusted node, it probes the trusted ones, and returns to the first that is current.
  */
-import { ReconnectBackoff } from './backoff.js'
-import type { CallLine } from './calls/line.js'
-import type { ClientEmitter } from './client-events.js'
-import { dialFirst, redial } from './dialing.js'
-import { HotPocketClientError } from './errors.js'
-import { closedError, discard, type OpenConnection, openConnection } from './handshake.js'
-import type { KeyPair } from './keys.js'
-import type { Settings } from './options.js'
-import type { ReadHost } from './reading.js'
-import { MALFORMED } from './transfers.js'
-import { Confirmer } from './verified/confirmer.js'
-import { VerifiedReads } from './verified/reads.js'
-import { probe } from './verified/trusted-nodes.js'
-import { type Ending, Waiters } from './waiting.js'
-import { OPEN } from './web-socket.js'
+import { ReconnectBackoff } from './backoff.ts'
+import type { CallLine } from './calls/line.ts'
+import type { ClientEmitter } from './client-events.ts'
+import { dialFirst, redial } from './dialing.ts'
+import { HotPocketClientError } from './errors.ts'
+import { closedError, discard, type OpenConnection, openConnection } from './handshake.ts'
+import type { KeyPair } from './keys.ts'
+import type { Settings } from './options.ts'
+import type { ReadHost } from './reading.ts'
+import { MALFORMED } from './transfers.ts'
+import { Confirmer } from './verified/confirmer.ts'
+import { VerifiedReads } from './verified/reads.ts'
+import { probe } from './verified/trusted-nodes.ts'
+import { type Ending, Waiters } from './waiting.ts'
+import { OPEN } from './web-socket.ts'
 
 /** Requests and reads rely on these notices. */
 const OWN_NOTICES = [

@@ -1,9 +1,9 @@
 /**
  * The retry loops of `Connector`: one pass over all URLs for the first connection, and endless retries after a loss.
  */
-import type { ReconnectBackoff } from './backoff.js'
-import { HotPocketClientError } from './errors.js'
-import type { OpenConnection } from './handshake.js'
+import type { ReconnectBackoff } from './backoff.ts'
+import { HotPocketClientError } from './errors.ts'
+import type { OpenConnection } from './handshake.ts'
 
 /** Connects to the client's next address. */
 type Open = () => Promise<OpenConnection>

@@ -1,5 +1,5 @@
 /** The client library's error class. Its code tells an application whether a failed request may still have run. */
-import type { Receipt } from '../base/model/index.js'
+import type { Receipt } from '../base/model/index.ts'
 
 /** Why a call has failed. */
 export type ClientErrorCode =

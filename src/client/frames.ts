@@ -1,10 +1,10 @@
 /** Converts between an application's values and the payloads of frames. */
 
-import { decodeText, encodeText, type Frame, toLine, tryDecodeText } from '../base/codec/frames.js'
-import type { RequestAnswer } from '../base/model/index.js'
-import { fitsJsonBounds, type JsonBounds } from '../base/util/json.js'
-import { isWellFormed, parseExact, toJson } from '../sdk/node/exact-json.js'
-import { HotPocketClientError } from './errors.js'
+import { decodeText, encodeText, type Frame, toLine, tryDecodeText } from '../base/codec/frames.ts'
+import type { RequestAnswer } from '../base/model/index.ts'
+import { fitsJsonBounds, type JsonBounds } from '../base/util/json.ts'
+import { isWellFormed, parseExact, toJson } from '../sdk/node/exact-json.ts'
+import { HotPocketClientError } from './errors.ts'
 
 /** What you send to the contract. Text and bytes are sent as they are, and anything else as JSON. */
 export type Message = string | Uint8Array | number | bigint | boolean | object | null

@@ -3,16 +3,16 @@
  * `helo`. `Connector` calls it for each attempt to connect. See protocols/users.md, "Messages".
  */
 import { bytesToHex, randomBytes } from '@noble/hashes/utils.js'
-import { messageOf } from '../base/util/thrown.js'
-import { CALL_TAG_BYTES, Calls } from './calls/calls.js'
-import { HotPocketClientError } from './errors.js'
-import type { KeyPair, KeyTools } from './keys.js'
-import { encodeHelo, readChallenge, readNotice } from './messages.js'
-import { PendingReads, READ_TAG_BYTES } from './reads.js'
-import type { Seen } from './seen.js'
-import { cannotSign, checkNetwork } from './signed/terms.js'
-import type { VerifiedReads } from './verified/reads.js'
-import { OPEN, type OpenWebSocket, type WebSocketLike } from './web-socket.js'
+import { messageOf } from '../base/util/thrown.ts'
+import { CALL_TAG_BYTES, Calls } from './calls/calls.ts'
+import { HotPocketClientError } from './errors.ts'
+import type { KeyPair, KeyTools } from './keys.ts'
+import { encodeHelo, readChallenge, readNotice } from './messages.ts'
+import { PendingReads, READ_TAG_BYTES } from './reads.ts'
+import type { Seen } from './seen.ts'
+import { cannotSign, checkNetwork } from './signed/terms.ts'
+import type { VerifiedReads } from './verified/reads.ts'
+import { OPEN, type OpenWebSocket, type WebSocketLike } from './web-socket.ts'
 
 export interface HandshakeOptions {
   seen?: Seen

@@ -2,13 +2,13 @@
 import { randomBytes } from 'node:crypto'
 import { link, open, readFile, unlink } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { createKeyPair, isKeyPair } from '../base/crypto/keys.js'
-import { syncUpwards } from '../base/util/durable-file.js'
-import { withOpen } from '../base/util/files.js'
-import { decodeSavedText, NOT_UTF8 } from '../base/util/saved-text.js'
-import { errorCodeOf } from '../base/util/thrown.js'
-import { HotPocketClientError } from './errors.js'
-import type { KeyPair } from './keys.js'
+import { createKeyPair, isKeyPair } from '../base/crypto/keys.ts'
+import { syncUpwards } from '../base/util/durable-file.ts'
+import { withOpen } from '../base/util/files.ts'
+import { decodeSavedText, NOT_UTF8 } from '../base/util/saved-text.ts'
+import { errorCodeOf } from '../base/util/thrown.ts'
+import { HotPocketClientError } from './errors.ts'
+import type { KeyPair } from './keys.ts'
 
 /** A key file is far smaller. */
 const KEY_FILE_BYTES_MAX = 4_096

@@ -1,7 +1,7 @@
 /** A user's ed25519 keys, and the default way to create and use them in a browser. node.ts has the one for Node.js. */
 import { keygenAsync, signAsync } from '@noble/ed25519'
 import { bytesToHex, concatBytes, hexToBytes } from '@noble/hashes/utils.js'
-import { HotPocketClientError } from './errors.js'
+import { HotPocketClientError } from './errors.ts'
 
 /** A user's ed25519 keys. */
 export interface KeyPair {

@@ -1,8 +1,8 @@
 /**
  * The client's side of the JSON messages in protocols/users.md: the node's challenge, the user's `helo`, and notices.
  */
-import { isJsonObject, type JsonBounds, tryParseJson } from '../base/util/json.js'
-import { HotPocketClientError } from './errors.js'
+import { isJsonObject, type JsonBounds, tryParseJson } from '../base/util/json.ts'
+import { HotPocketClientError } from './errors.ts'
 
 /** A report from the node about inputs or ledgers. */
 export interface Notice {

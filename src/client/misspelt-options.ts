@@ -2,7 +2,7 @@
  * Warns of misspelt options of `connect`. In plain JavaScript they would go unnoticed, and the client would silently
  * use a new key or skip the verification of receipts.
  */
-import type { ClientOptions } from './options.js'
+import type { ClientOptions } from './options.ts'
 
 const MEANT = {
   key: 'keyPair',

@@ -3,20 +3,20 @@ import { setMaxListeners } from 'node:events'
 import type { Socket } from 'node:net'
 import { unescape as decodeEscapes } from 'node:querystring'
 import { type ClientOptions as SocketOptions, WebSocket } from 'ws'
-import { createKeyPair, Signer, verifySignature } from '../base/crypto/keys.js'
-import { openSocket } from '../base/net/open-socket.js'
-import { messageOf } from '../base/util/thrown.js'
-import { type ClientOptions, HotPocketClient as WebClient } from './client.js'
-import type { KeyPair, KeyTools } from './keys.js'
-import { type QuorumOptions, QuorumClient as WebQuorumClient } from './quorum-client.js'
-import { checkSignaturesWith } from './receipts/ledgers.js'
-import { OUTPUT_BYTES_MAX } from './transfers.js'
-import type { OpenWebSocket } from './web-socket.js'
+import { createKeyPair, Signer, verifySignature } from '../base/crypto/keys.ts'
+import { openSocket } from '../base/net/open-socket.ts'
+import { messageOf } from '../base/util/thrown.ts'
+import { type ClientOptions, HotPocketClient as WebClient } from './client.ts'
+import type { KeyPair, KeyTools } from './keys.ts'
+import { type QuorumOptions, QuorumClient as WebQuorumClient } from './quorum-client.ts'
+import { checkSignaturesWith } from './receipts/ledgers.ts'
+import { OUTPUT_BYTES_MAX } from './transfers.ts'
+import type { OpenWebSocket } from './web-socket.ts'
 
 // The two clients below take the place of those for browsers. The functions that need a browser stay, because
 // frameworks that render on the server load a page's imports under Node.js too.
-export * from './index.js'
-export { loadOrCreateKeyFile } from './key-file.js'
+export * from './index.ts'
+export { loadOrCreateKeyFile } from './key-file.ts'
 
 /** Making a signer costs more than a signature. */
 const signers = new WeakMap<KeyPair, Signer>()

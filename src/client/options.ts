@@ -1,8 +1,8 @@
 /** The options of a client, with their defaults and their validation. */
-import { BARE_ID_PROVES_NOTHING, NETWORK_ID_RULE, parseNetworkId } from '../base/model/network-id.js'
-import { HotPocketClientError } from './errors.js'
-import { type KeyPair, type KeyTools, webKeyTools } from './keys.js'
-import { type OpenWebSocket, openGlobalWebSocket } from './web-socket.js'
+import { BARE_ID_PROVES_NOTHING, NETWORK_ID_RULE, parseNetworkId } from '../base/model/network-id.ts'
+import { HotPocketClientError } from './errors.ts'
+import { type KeyPair, type KeyTools, webKeyTools } from './keys.ts'
+import { type OpenWebSocket, openGlobalWebSocket } from './web-socket.ts'
 
 /** The options of `HotPocketClient.connect`. */
 export interface ClientOptions {

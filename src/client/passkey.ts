@@ -6,8 +6,8 @@
  */
 import { getPublicKeyAsync } from '@noble/ed25519'
 import { bytesToHex, concatBytes, randomBytes, utf8ToBytes } from '@noble/hashes/utils.js'
-import { HotPocketClientError } from './errors.js'
-import type { KeyPair } from './keys.js'
+import { HotPocketClientError } from './errors.ts'
+import type { KeyPair } from './keys.ts'
 
 const PRF_INPUT = 'hp-p2p/passkey/1'
 const SEED_BYTES = 32

@@ -3,21 +3,21 @@
  * and accepts an answer once enough of them agree. If it knows the network's id, one verified receipt is enough.
  */
 
-import { answerOfRead, type Frame, isSameBytes } from '../base/codec/frames.js'
-import type { RequestAnswer } from '../base/model/index.js'
-import { checkUrls, hasTwins } from './addresses.js'
-import { LINES } from './calls/line.js'
-import type { Duty } from './conditions.js'
-import { HotPocketClientError } from './errors.js'
-import { copyMessage, encodeLine, type Message } from './frames.js'
-import { webKeyTools } from './keys.js'
-import { type ClientOptions, withDefaults } from './options.js'
-import { afterOf, type ReadOptions } from './reading.js'
-import type { CutOff } from './reads.js'
-import { sendRequest } from './requests.js'
-import { Seen } from './seen.js'
-import type { Executed } from './signed/batch.js'
-import { QuorumSigner } from './signed/quorum-signer.js'
+import { answerOfRead, type Frame, isSameBytes } from '../base/codec/frames.ts'
+import type { RequestAnswer } from '../base/model/index.ts'
+import { checkUrls, hasTwins } from './addresses.ts'
+import { LINES } from './calls/line.ts'
+import type { Duty } from './conditions.ts'
+import { HotPocketClientError } from './errors.ts'
+import { copyMessage, encodeLine, type Message } from './frames.ts'
+import { webKeyTools } from './keys.ts'
+import { type ClientOptions, withDefaults } from './options.ts'
+import { afterOf, type ReadOptions } from './reading.ts'
+import type { CutOff } from './reads.ts'
+import { sendRequest } from './requests.ts'
+import { Seen } from './seen.ts'
+import type { Executed } from './signed/batch.ts'
+import { QuorumSigner } from './signed/quorum-signer.ts'
 import {
   lifeOf,
   type OutcomeOptions,
@@ -25,10 +25,10 @@ import {
   type RequestOptions,
   resultOf,
   type WithReceipt
-} from './signed/request.js'
-import { StaleAnswers } from './stale-answers.js'
-import { type Ending, forkSignal, withDeadline } from './waiting.js'
-import { type Witness, Witnesses } from './witnesses.js'
+} from './signed/request.ts'
+import { StaleAnswers } from './stale-answers.ts'
+import { type Ending, forkSignal, withDeadline } from './waiting.ts'
+import { type Witness, Witnesses } from './witnesses.ts'
 
 /** The options of `QuorumClient.connect`. */
 export interface QuorumOptions

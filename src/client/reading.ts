@@ -2,13 +2,13 @@
  * Runs a client's read with retries and failover. A read first waits for the client's in-doubt requests, so that it
  * does not miss their effects. reads.ts has the wire protocol of reads on one connection.
  */
-import { type ClientErrorCode, HotPocketClientError } from './errors.js'
-import { type ConnectionReads, type CutOff, isUnavailable, READ_BLAMED } from './reads.js'
-import { Search, SHORT_STAY_MS } from './search.js'
-import type { InDoubtBatches } from './signed/in-doubt-batches.js'
-import { StaleAnswers, staleError } from './stale-answers.js'
-import type { Transfers } from './transfers.js'
-import { type CallOptions, type Ending, TIMER_MS_MAX, Waiters } from './waiting.js'
+import { type ClientErrorCode, HotPocketClientError } from './errors.ts'
+import { type ConnectionReads, type CutOff, isUnavailable, READ_BLAMED } from './reads.ts'
+import { Search, SHORT_STAY_MS } from './search.ts'
+import type { InDoubtBatches } from './signed/in-doubt-batches.ts'
+import { StaleAnswers, staleError } from './stale-answers.ts'
+import type { Transfers } from './transfers.ts'
+import { type CallOptions, type Ending, TIMER_MS_MAX, Waiters } from './waiting.ts'
 
 /** The options of `read` and `readRaw`. */
 export interface ReadOptions extends CallOptions {

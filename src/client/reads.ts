@@ -4,15 +4,15 @@
  * so that the node does not answer from an older state. See protocols/users.md, "Reads".
  */
 
-import { decodeText } from '../base/codec/frames.js'
-import { parseJson } from '../base/util/json.js'
-import { isTagged } from './calls/calls.js'
-import { HotPocketClientError } from './errors.js'
-import type { Notice } from './messages.js'
-import { Seen } from './seen.js'
-import { SentBytes } from './sent-bytes.js'
-import { type Ending, Waiters } from './waiting.js'
-import type { WebSocketLike } from './web-socket.js'
+import { decodeText } from '../base/codec/frames.ts'
+import { parseJson } from '../base/util/json.ts'
+import { isTagged } from './calls/calls.ts'
+import { HotPocketClientError } from './errors.ts'
+import type { Notice } from './messages.ts'
+import { Seen } from './seen.ts'
+import { SentBytes } from './sent-bytes.ts'
+import { type Ending, Waiters } from './waiting.ts'
+import type { WebSocketLike } from './web-socket.ts'
 
 export const READ_TAG_BYTES = 16
 const HEAD_BYTES = READ_TAG_BYTES + 4

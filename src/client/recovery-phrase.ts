@@ -6,9 +6,9 @@ import { sha512 } from '@noble/hashes/sha2.js'
 import { bytesToHex, concatBytes } from '@noble/hashes/utils.js'
 import { entropyToMnemonic, mnemonicToEntropy, validateMnemonic } from '@scure/bip39'
 import { wordlist } from '@scure/bip39/wordlists/english.js'
-import { HotPocketClientError } from './errors.js'
-import type { KeyPair } from './keys.js'
-import { checkKeyPair } from './options.js'
+import { HotPocketClientError } from './errors.ts'
+import type { KeyPair } from './keys.ts'
+import { checkKeyPair } from './options.ts'
 
 const WORDS = 24
 /** No two words of the list begin with the same four letters, so people also write down only those. */

@@ -6,11 +6,11 @@
  * run twice.
  */
 import { bytesToHex, hexToBytes, randomBytes, utf8ToBytes } from '@noble/hashes/utils.js'
-import { encodeFrame, type Frame, isSameBytes, tryDecodeText } from '../base/codec/frames.js'
-import { HotPocketClientError } from './errors.js'
-import type { Notice } from './messages.js'
-import { taggedHash } from './receipts/messages.js'
-import { type Ending, Waiters } from './waiting.js'
+import { encodeFrame, type Frame, isSameBytes, tryDecodeText } from '../base/codec/frames.ts'
+import { HotPocketClientError } from './errors.ts'
+import type { Notice } from './messages.ts'
+import { taggedHash } from './receipts/messages.ts'
+import { type Ending, Waiters } from './waiting.ts'
 
 const LOSSES = ['execution_failed', 'ledger_void', 'outputs_dropped']
 

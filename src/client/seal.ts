@@ -16,10 +16,10 @@ import { ed25519 } from '@noble/curves/ed25519.js'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { base64, bech32 } from '@scure/base'
 import { armor, Decrypter, Encrypter, Stanza } from 'age-encryption'
-import { fitsJsonBounds, tryParseJson } from '../base/util/json.js'
-import { decodeSavedText, NOT_UTF8 } from '../base/util/saved-text.js'
-import { parseExact, toJson } from '../sdk/node/exact-json.js'
-import type { KeyPair } from './keys.js'
+import { fitsJsonBounds, tryParseJson } from '../base/util/json.ts'
+import { decodeSavedText, NOT_UTF8 } from '../base/util/saved-text.ts'
+import { parseExact, toJson } from '../sdk/node/exact-json.ts'
+import type { KeyPair } from './keys.ts'
 
 /** Why `seal`, `share` or `unseal` has failed. */
 export type SealErrorCode =

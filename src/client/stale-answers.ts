@@ -2,10 +2,10 @@
  * Decides what becomes of an answer from a node that is cut off, if the caller does not accept stale data. A node is cut
  * off for a moment after its start, so the read is repeated at first. Once the marks have lasted longer, it fails at once.
  */
-import { CUT_OFF_GRACE_MS, describeCutOff } from '../base/model/cut-off.js'
-import { HotPocketClientError } from './errors.js'
-import type { CutOff } from './reads.js'
-import { type Ending, Waiters } from './waiting.js'
+import { CUT_OFF_GRACE_MS, describeCutOff } from '../base/model/cut-off.ts'
+import { HotPocketClientError } from './errors.ts'
+import type { CutOff } from './reads.ts'
+import { type Ending, Waiters } from './waiting.ts'
 
 const RETRY_MS = 500
 

@@ -1,8 +1,8 @@
 /** The user's key in a browser's `localStorage`, as the 128 hex digits of its `secretKey`. */
 import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
-import { HotPocketClientError } from './errors.js'
-import { type KeyPair, webKeyTools } from './keys.js'
-import { checkKeyPair } from './options.js'
+import { HotPocketClientError } from './errors.ts'
+import { type KeyPair, webKeyTools } from './keys.ts'
+import { checkKeyPair } from './options.ts'
 
 const DEFAULT_NAME = 'hp-p2p-key'
 

@@ -6,10 +6,10 @@
  * Only bytes earn time, so a node that stalls or trickles is given up.
  */
 
-import { decodeReport, PIECE_BYTES, REPORT } from '../base/codec/transfers.js'
-import { setExtensibleTimeout, TimeCredit } from '../base/util/rates/pace.js'
-import type { SentBytes } from './sent-bytes.js'
-import { EXTENSION_MIN_MS } from './waiting.js'
+import { decodeReport, PIECE_BYTES, REPORT } from '../base/codec/transfers.ts'
+import { setExtensibleTimeout, TimeCredit } from '../base/util/rates/pace.ts'
+import type { SentBytes } from './sent-bytes.ts'
+import { EXTENSION_MIN_MS } from './waiting.ts'
 
 /** The largest message that a client takes. */
 export const OUTPUT_BYTES_MAX = 256 * 1024 * 1024

@@ -2,8 +2,8 @@
  * Timeouts and cancellation for the client's calls. `withDeadline` gives each call an `Ending`, which is a lightweight
  * AbortSignal, and `Waiters` holds the promises that wait for a reply.
  */
-import { LightSignal, type Signal } from '../base/util/light-signal.js'
-import { HotPocketClientError } from './errors.js'
+import { LightSignal, type Signal } from '../base/util/light-signal.ts'
+import { HotPocketClientError } from './errors.ts'
 
 /** The options that all calls have. */
 export interface CallOptions {

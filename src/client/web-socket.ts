@@ -1,5 +1,5 @@
 /** The WebSocket interface that the client relies on, so that the same code runs in browsers and in Node.js. */
-import { HotPocketClientError } from './errors.js'
+import { HotPocketClientError } from './errors.ts'
 
 /** The part of the WebSocket interface that browsers, Node.js and `ws` have in common. */
 export interface WebSocketLike {

@@ -3,13 +3,13 @@
  * vote.
  */
 
-import { isFrame, splitFrames } from '../base/codec/frames.js'
-import { HotPocketClient } from './client.js'
-import { HotPocketClientError } from './errors.js'
-import { closedError } from './handshake.js'
-import { type ClientOptions, withDefaults } from './options.js'
-import { PendingRequests } from './requests.js'
-import { type Ending, Waiters } from './waiting.js'
+import { isFrame, splitFrames } from '../base/codec/frames.ts'
+import { HotPocketClient } from './client.ts'
+import { HotPocketClientError } from './errors.ts'
+import { closedError } from './handshake.ts'
+import { type ClientOptions, withDefaults } from './options.ts'
+import { PendingRequests } from './requests.ts'
+import { type Ending, Waiters } from './waiting.ts'
 
 /** A node that has accepted the user, and thus delivers the user's outputs. */
 export interface Witness {

@@ -3,10 +3,10 @@
  * to a new node's file.
  */
 
-import type { ConfigNumber, ConsensusConfig } from '../base/model/index.js'
-import { WIRE } from '../base/model/wire.js'
-import { argumentsOf, settingsOf } from '../contract/hotpocket/patch.js'
-import type { ConfigKey } from './keys.js'
+import type { ConfigNumber, ConsensusConfig } from '../base/model/index.ts'
+import { WIRE } from '../base/model/wire.ts'
+import { argumentsOf, settingsOf } from '../contract/hotpocket/patch.ts'
+import type { ConfigKey } from './keys.ts'
 
 /** The agreed numbers by their names in hp.cfg, in the order of the documentation. */
 export const AGREED_KEYS: Record<ConfigNumber, ConfigKey> = {

@@ -1,6 +1,6 @@
-import { DEFAULT_LIMITS as DEFAULT_CONTRACT_LIMITS } from '../contract/limits.js'
-import { DEFAULT_SANDBOX } from '../contract/sandbox/types.js'
-import { bytesKey, integerKey, pathsKey, switchKey, wordKey } from './specs.js'
+import { DEFAULT_LIMITS as DEFAULT_CONTRACT_LIMITS } from '../contract/limits.ts'
+import { DEFAULT_SANDBOX } from '../contract/sandbox/types.ts'
+import { bytesKey, integerKey, pathsKey, switchKey, wordKey } from './specs.ts'
 
 const KIB = 1024
 const MIB = 1024 * KIB

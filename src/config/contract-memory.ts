@@ -1,4 +1,4 @@
-import type { RawConfig } from './keys.js'
+import type { RawConfig } from './keys.ts'
 
 const MIB = 1024 * 1024
 /** The memory that a node needs for a few hundred users. */

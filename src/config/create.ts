@@ -6,8 +6,8 @@
 import { randomUUID } from 'node:crypto'
 import { chmod, lstat, mkdir, realpath, rename, stat, symlink } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { createKeyPair, type KeyPair } from '../base/crypto/index.js'
-import { WIRE } from '../base/model/wire.js'
+import { createKeyPair, type KeyPair } from '../base/crypto/index.ts'
+import { WIRE } from '../base/model/wire.ts'
 import {
   explainLinked,
   isReadOnly,
@@ -15,16 +15,16 @@ import {
   replaceFile,
   replaceLinkedFile,
   syncDir
-} from '../base/util/durable-file.js'
-import { isFile, listIfThere, makeDirs, removeAll } from '../base/util/files.js'
-import { isWithin } from '../base/util/is-within.js'
-import { shellWord } from '../base/util/shell-word.js'
-import { errorCodeOf, messageOf } from '../base/util/thrown.js'
-import { crossCheck } from './cross-checks.js'
-import { ConfigProblems, configError, variableOf } from './errors.js'
-import { CONFIG_KEYS, type RawConfig } from './keys.js'
-import { contractPaths } from './paths.js'
-import { checkConfigShape, parseConfigText, readConfigText, readConfigValues } from './read.js'
+} from '../base/util/durable-file.ts'
+import { isFile, listIfThere, makeDirs, removeAll } from '../base/util/files.ts'
+import { isWithin } from '../base/util/is-within.ts'
+import { shellWord } from '../base/util/shell-word.ts'
+import { errorCodeOf, messageOf } from '../base/util/thrown.ts'
+import { crossCheck } from './cross-checks.ts'
+import { ConfigProblems, configError, variableOf } from './errors.ts'
+import { CONFIG_KEYS, type RawConfig } from './keys.ts'
+import { contractPaths } from './paths.ts'
+import { checkConfigShape, parseConfigText, readConfigText, readConfigValues } from './read.ts'
 import {
   applyVariables,
   isKeyOutside,
@@ -33,9 +33,9 @@ import {
   readGivenKey,
   readOutsideKey,
   withKey
-} from './settings.js'
-import { NEW_MESSAGE_BYTES } from './user-limits.js'
-import { findVariables, keysOf, noteVariables, ownVariables, type Variables } from './variables.js'
+} from './settings.ts'
+import { NEW_MESSAGE_BYTES } from './user-limits.ts'
+import { findVariables, keysOf, noteVariables, ownVariables, type Variables } from './variables.ts'
 
 /** The keys of a new hp.cfg, as JSON values. Absent keys get their defaults. */
 export interface CreateOptions {

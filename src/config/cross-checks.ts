@@ -1,6 +1,6 @@
-import { isKeyPair } from '../base/crypto/index.js'
-import type { Report } from './errors.js'
-import type { RawConfig } from './keys.js'
+import { isKeyPair } from '../base/crypto/index.ts'
+import type { Report } from './errors.ts'
+import type { RawConfig } from './keys.ts'
 
 /** The first key of each row must not exceed the second. */
 const ORDERED_KEYS = [

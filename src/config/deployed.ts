@@ -4,8 +4,8 @@
  */
 
 import { access } from 'node:fs/promises'
-import { nullOn } from '../base/util/thrown.js'
-import { contractPaths } from './paths.js'
+import { nullOn } from '../base/util/thrown.ts'
+import { contractPaths } from './paths.ts'
 
 /** True while bin/ belongs to a deployed program, and not to the original program that hp.cfg names. */
 export async function isDeployed(dir: string): Promise<boolean> {

@@ -3,11 +3,11 @@
  * builds the first content of that file for the genesis, from the keys `binary`, `binargs` and `patch` of hp.cfg.
  */
 
-import type { ConsensusConfig } from '../base/model/index.js'
-import { applyPatch, DEFAULT_SETTINGS, PatchError } from '../contract/hotpocket/patch.js'
-import type { ConfigKey, RawConfig } from './keys.js'
-import { nearestWord } from './nearest.js'
-import { isJsonObject, showValue } from './specs.js'
+import type { ConsensusConfig } from '../base/model/index.ts'
+import { applyPatch, DEFAULT_SETTINGS, PatchError } from '../contract/hotpocket/patch.ts'
+import type { ConfigKey, RawConfig } from './keys.ts'
+import { nearestWord } from './nearest.ts'
+import { isJsonObject, showValue } from './specs.ts'
 
 /** These fields of patch.cfg have keys of their own in hp.cfg. */
 const OWN_KEYS = new Map<string, ConfigKey>([

@@ -1,4 +1,4 @@
-import { objectKey, switchKey } from './specs.js'
+import { objectKey, switchKey } from './specs.ts'
 
 /** The keys of hp.cfg that matter only to a contract with the interface `hotpocket`. */
 export const hotpocketKeys = {

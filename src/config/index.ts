@@ -1,4 +1,4 @@
-export { AGREED_KEYS, AGREED_NUMBERS, agreedKeysOf } from './agreed-keys.js'
+export { AGREED_KEYS, AGREED_NUMBERS, agreedKeysOf } from './agreed-keys.ts'
 export {
   type CreateOptions,
   closeToOthers,
@@ -11,11 +11,11 @@ export {
   replaceKey,
   settleRestoredKey,
   writeConfig
-} from './create.js'
-export { findOriginalRoot, isDeployed } from './deployed.js'
-export { ConfigError, type ConfigErrorCode, type ConfigProblem, variableOf } from './errors.js'
-export { parseJsonObject } from './json.js'
-export { COMPATIBILITY_KEYS, EVERYDAY_KEYS } from './key-groups.js'
+} from './create.ts'
+export { findOriginalRoot, isDeployed } from './deployed.ts'
+export { ConfigError, type ConfigErrorCode, type ConfigProblem, variableOf } from './errors.ts'
+export { parseJsonObject } from './json.ts'
+export { COMPATIBILITY_KEYS, EVERYDAY_KEYS } from './key-groups.ts'
 export {
   CONFIG_KEY_NAMES,
   CONFIG_KEYS,
@@ -23,18 +23,18 @@ export {
   DEFAULT_CONTRACT_ID,
   DEFAULT_HP_PORT,
   LOG_LEVELS
-} from './keys.js'
-export { type LoadOptions, loadConfig } from './load.js'
-export { nearestWord } from './nearest.js'
+} from './keys.ts'
+export { type LoadOptions, loadConfig } from './load.ts'
+export { nearestWord } from './nearest.ts'
 export {
   findLostHistory,
   LOST_HISTORY_REMEDY,
   markNetwork,
   refuseLostHistory,
   requireMarkedNetwork
-} from './network-mark.js'
-export { contractPaths } from './paths.js'
-export { checkPorts, listPorts, tryPort } from './ports.js'
+} from './network-mark.ts'
+export { contractPaths } from './paths.ts'
+export { checkPorts, listPorts, tryPort } from './ports.ts'
 export {
   DEFAULT_GRANTS,
   describeGrantCost,
@@ -50,8 +50,8 @@ export {
   SETTING_KEYS,
   SETTINGS_MAX,
   toSettings
-} from './program-settings.js'
-export { nameOfVariable, variablesKey } from './program-variables.js'
+} from './program-settings.ts'
+export { nameOfVariable, variablesKey } from './program-variables.ts'
 export {
   adviseOnNoNode,
   explainProject,
@@ -60,10 +60,10 @@ export {
   readConfigValues,
   refuseHalfMoved,
   refuseLostConfig
-} from './read.js'
-export { readRecoveries, writeRecoveries } from './recoveries.js'
-export { expireLocalBackups, isScratchPath, newScratchPath, removeAbandonedScratch } from './scratch-files.js'
-export { parseSecretKey } from './secret-key.js'
+} from './read.ts'
+export { readRecoveries, writeRecoveries } from './recoveries.ts'
+export { expireLocalBackups, isScratchPath, newScratchPath, removeAbandonedScratch } from './scratch-files.ts'
+export { parseSecretKey } from './secret-key.ts'
 export {
   applyVariables,
   keyFieldsOf,
@@ -72,9 +72,9 @@ export {
   readNodeNames,
   readSetting,
   readSettings
-} from './settings.js'
-export { HISTORY_MIN, isJsonObject, peerToMultiaddr } from './specs.js'
-export type { LogLevel, NodeConfig } from './types.js'
+} from './settings.ts'
+export { HISTORY_MIN, isJsonObject, peerToMultiaddr } from './specs.ts'
+export type { LogLevel, NodeConfig } from './types.ts'
 export {
   findVariables,
   noteVariables,
@@ -82,5 +82,5 @@ export {
   readNotedVariables,
   takeVariables,
   useVariables
-} from './variables.js'
-export { explainWaiting, joiningPath, WaitingKey } from './waiting-key.js'
+} from './variables.ts'
+export { explainWaiting, joiningPath, WaitingKey } from './waiting-key.ts'

@@ -1,7 +1,7 @@
 /** Locates a mistake in JSON that was edited by hand. JSON.parse accepts repeated keys, and often names no position. */
 import { printParseErrorCode, visit } from 'jsonc-parser'
-import { configError } from './errors.js'
-import { isJsonObject, showValue } from './specs.js'
+import { configError } from './errors.ts'
+import { isJsonObject, showValue } from './specs.ts'
 
 /** The position and cause of a JSON error. Line and column count from 1. */
 export interface JsonProblem {

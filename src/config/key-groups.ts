@@ -1,5 +1,5 @@
 /** Sorts the keys of hp.cfg for people, so that the reference and `config ls` begin with those that most operators set. */
-import type { ConfigKey } from './keys.js'
+import type { ConfigKey } from './keys.ts'
 
 export const EVERYDAY_KEYS: readonly ConfigKey[] = [
   'name',

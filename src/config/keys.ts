@@ -4,14 +4,14 @@
  * into the genesis, and must be equal on all nodes of a new network. Any other key concerns only this node.
  */
 
-import { CONFIG_RANGES, type ConfigRange, LIMITS } from '../base/codec/limits.js'
-import { WIRE } from '../base/model/wire.js'
-import { DEFAULT_LIMITS as DEFAULT_PEER_LIMITS, DEFAULT_REACH } from '../network/limits.js'
-import { contractKeys } from './contract-keys.js'
-import { hotpocketKeys } from './hotpocket-keys.js'
-import { nameKey, namesKey } from './names.js'
-import { binsettings } from './program-settings.js'
-import { readKeys } from './read-keys.js'
+import { CONFIG_RANGES, type ConfigRange, LIMITS } from '../base/codec/limits.ts'
+import { WIRE } from '../base/model/wire.ts'
+import { DEFAULT_LIMITS as DEFAULT_PEER_LIMITS, DEFAULT_REACH } from '../network/limits.ts'
+import { contractKeys } from './contract-keys.ts'
+import { hotpocketKeys } from './hotpocket-keys.ts'
+import { nameKey, namesKey } from './names.ts'
+import { binsettings } from './program-settings.ts'
+import { readKeys } from './read-keys.ts'
 import {
   addressKey,
   argumentsKey,
@@ -34,9 +34,9 @@ import {
   unlKey,
   versionKey,
   wordKey
-} from './specs.js'
-import type { LogLevel } from './types.js'
-import { DEFAULT_USER_LIMITS, INT32_MAX } from './user-limits.js'
+} from './specs.ts'
+import type { LogLevel } from './types.ts'
+import { DEFAULT_USER_LIMITS, INT32_MAX } from './user-limits.ts'
 
 const MIB = 1024 * 1024
 export const LOG_LEVELS: readonly LogLevel[] = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent']

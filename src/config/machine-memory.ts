@@ -6,8 +6,8 @@
 import { readFileSync } from 'node:fs'
 import { totalmem } from 'node:os'
 import { dirname, join } from 'node:path'
-import { type CgroupFiles, findOwnCgroup } from '../base/util/own-cgroups.js'
-import { orElse } from '../base/util/thrown.js'
+import { type CgroupFiles, findOwnCgroup } from '../base/util/own-cgroups.ts'
+import { orElse } from '../base/util/thrown.ts'
 
 /** The file with the memory limit, for cgroup v2 and for v1's controller. See cgroups(7). */
 const LIMIT_FILES = { '': 'memory.max', memory: 'memory.limit_in_bytes' }

@@ -2,11 +2,11 @@
 
 import { readFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
-import type { PublicKey } from '../base/model/index.js'
-import { isNodeName, KEY_START, NODE_NAME } from '../base/model/node-name.js'
-import { replaceFile } from '../base/util/durable-file.js'
-import { contractPaths } from './paths.js'
-import { isJsonObject, type KeySpec, showValue, WrongValue, wrong } from './specs.js'
+import type { PublicKey } from '../base/model/index.ts'
+import { isNodeName, KEY_START, NODE_NAME } from '../base/model/node-name.ts'
+import { replaceFile } from '../base/util/durable-file.ts'
+import { contractPaths } from './paths.ts'
+import { isJsonObject, type KeySpec, showValue, WrongValue, wrong } from './specs.ts'
 
 export type NodeNames = Record<PublicKey, string>
 

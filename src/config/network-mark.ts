@@ -7,11 +7,11 @@
  */
 
 import { access, constants, readFile } from 'node:fs/promises'
-import type { Hash } from '../base/model/index.js'
-import { isReadOnly, replaceFile } from '../base/util/durable-file.js'
-import { exists, listIfThere } from '../base/util/files.js'
-import { NodeError } from '../base/util/node-error.js'
-import { contractPaths } from './paths.js'
+import type { Hash } from '../base/model/index.ts'
+import { isReadOnly, replaceFile } from '../base/util/durable-file.ts'
+import { exists, listIfThere } from '../base/util/files.ts'
+import { NodeError } from '../base/util/node-error.ts'
+import { contractPaths } from './paths.ts'
 
 /** Returns null if the directory has had no network, and '' if it is unknown which one it had. */
 async function readMark(dir: string): Promise<string | null> {

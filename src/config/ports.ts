@@ -5,9 +5,9 @@
 
 import { createServer } from 'node:net'
 import { networkInterfaces } from 'node:os'
-import { errorCodeOf, orElse } from '../base/util/thrown.js'
-import { ConfigProblems, type Report } from './errors.js'
-import type { NodeConfig } from './types.js'
+import { errorCodeOf, orElse } from '../base/util/thrown.ts'
+import { ConfigProblems, type Report } from './errors.ts'
+import type { NodeConfig } from './types.ts'
 
 /** With IPv6, at least the loopback has such an address. Some sandboxes refuse to list them. */
 export function hasIpv6(): boolean {

@@ -2,10 +2,10 @@
  * What contract.json says about a program besides its command. Each setting is a text `key=value`, and the program's hash
  * covers it. A need is a setting that asks for a value of hp.cfg: it has no effect until the operator grants it.
  */
-import { contractKeys } from './contract-keys.js'
-import { variablesKey } from './program-variables.js'
-import { integerKey, type KeySpec, showValue, switchKey, WrongValue, wordKey } from './specs.js'
-import type { ContractConfig } from './types.js'
+import { contractKeys } from './contract-keys.ts'
+import { variablesKey } from './program-variables.ts'
+import { integerKey, type KeySpec, showValue, switchKey, WrongValue, wordKey } from './specs.ts'
+import type { ContractConfig } from './types.ts'
 
 export const SETTINGS_MAX = 128
 

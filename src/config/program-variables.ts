@@ -1,5 +1,5 @@
 /** The key `env` of contract.json. Each variable is a setting `env=NAME=value`. */
-import { type KeySpec, showValue, WrongValue } from './specs.js'
+import { type KeySpec, showValue, WrongValue } from './specs.ts'
 
 /** An adapter gets all of them in one variable, and Linux allows that 128 KiB. */
 const LIMITS = { count: 100, bytes: 64 * 1024 }

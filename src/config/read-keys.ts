@@ -1,5 +1,5 @@
-import { integerKey, wordKey } from './specs.js'
-import { DEFAULT_READS } from './user-limits.js'
+import { integerKey, wordKey } from './specs.ts'
+import { DEFAULT_READS } from './user-limits.ts'
 
 /** The keys of hp.cfg for read-only runs of the contract. */
 export const readKeys = {

@@ -5,20 +5,20 @@
 
 import { constants, open, readdir, readlink, stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
-import { exists, statOrNull, withOpen } from '../base/util/files.js'
-import { shellWord } from '../base/util/shell-word.js'
-import { errorCodeOf, messageOf } from '../base/util/thrown.js'
-import { ConfigError, ConfigProblems, configError, type Report, variableOf } from './errors.js'
-import { CONFIG_KEY_NAMES, CONFIG_KEYS, type ConfigKey, DEFAULT_HP_PORT, type RawConfig } from './keys.js'
-import { nearestWord } from './nearest.js'
-import { contractPaths } from './paths.js'
-import { showValue, WrongValue } from './specs.js'
+import { exists, statOrNull, withOpen } from '../base/util/files.ts'
+import { shellWord } from '../base/util/shell-word.ts'
+import { errorCodeOf, messageOf } from '../base/util/thrown.ts'
+import { ConfigError, ConfigProblems, configError, type Report, variableOf } from './errors.ts'
+import { CONFIG_KEY_NAMES, CONFIG_KEYS, type ConfigKey, DEFAULT_HP_PORT, type RawConfig } from './keys.ts'
+import { nearestWord } from './nearest.ts'
+import { contractPaths } from './paths.ts'
+import { showValue, WrongValue } from './specs.ts'
 
 const KEY_HINT = 'put it back, or if this node never had a key, `hp-p2p rekey <dir>` makes a key pair'
 const LOST_HINT = 'put a copy of it back, or `hp-p2p restore` a backup into a new folder and take its cfg/hp.cfg'
 
-import { parseJsonObject } from './json.js'
-import { explainWaiting } from './waiting-key.js'
+import { parseJsonObject } from './json.ts'
+import { explainWaiting } from './waiting-key.ts'
 
 /** This limit is far above the size of any real hp.cfg. */
 const MAX_FILE_BYTES = 1024 * 1024

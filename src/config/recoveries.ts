@@ -1,12 +1,12 @@
 /** Reads and writes the key `recoveries` of hp.cfg, for commands that must work while other keys are wrong. */
-import type { Hash } from '../base/model/index.js'
-import { writeConfig } from './create.js'
-import { ConfigError, configError } from './errors.js'
-import { CONFIG_KEYS } from './keys.js'
-import { readConfigValues } from './read.js'
-import { applyVariables, readSetting } from './settings.js'
-import { WrongValue } from './specs.js'
-import { findVariables } from './variables.js'
+import type { Hash } from '../base/model/index.ts'
+import { writeConfig } from './create.ts'
+import { ConfigError, configError } from './errors.ts'
+import { CONFIG_KEYS } from './keys.ts'
+import { readConfigValues } from './read.ts'
+import { applyVariables, readSetting } from './settings.ts'
+import { WrongValue } from './specs.ts'
+import { findVariables } from './variables.ts'
 
 /** A directory without hp.cfg names no recovery. @throws ConfigError if the list cannot be read */
 export async function readRecoveries(dir: string): Promise<Hash[]> {

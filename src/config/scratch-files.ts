@@ -5,8 +5,8 @@
  */
 import { randomUUID } from 'node:crypto'
 import { basename, join } from 'node:path'
-import { listIfThere, removeAll, statOrNull } from '../base/util/files.js'
-import { contractPaths } from './paths.js'
+import { listIfThere, removeAll, statOrNull } from '../base/util/files.ts'
+import { contractPaths } from './paths.ts'
 
 const COMMANDS = ['replay', 'dry-run'] as const
 /** Releases up to 0.12 may have left a copy of a backup that was meant for the standard output. */

@@ -2,13 +2,13 @@
 
 import { createPrivateKey } from 'node:crypto'
 import { constants, open, realpath } from 'node:fs/promises'
-import { createKeyPair, isKeyPair, type KeyPair } from '../base/crypto/index.js'
-import { withOpen } from '../base/util/files.js'
-import { isWithin } from '../base/util/is-within.js'
-import { decodeSavedText, NOT_UTF8 } from '../base/util/saved-text.js'
-import { errorCodeOf } from '../base/util/thrown.js'
-import { contractPaths } from './paths.js'
-import { WrongValue } from './specs.js'
+import { createKeyPair, isKeyPair, type KeyPair } from '../base/crypto/index.ts'
+import { withOpen } from '../base/util/files.ts'
+import { isWithin } from '../base/util/is-within.ts'
+import { decodeSavedText, NOT_UTF8 } from '../base/util/saved-text.ts'
+import { errorCodeOf } from '../base/util/thrown.ts'
+import { contractPaths } from './paths.ts'
+import { WrongValue } from './specs.ts'
 
 /** A whole hp.cfg may serve as the file. */
 const FILE_BYTES_MAX = 1024 * 1024

@@ -4,13 +4,13 @@
  */
 
 import { resolve } from 'node:path'
-import { createKeyPair, type KeyPair } from '../base/crypto/index.js'
-import { ConfigError, ConfigProblems, configError, variableOf } from './errors.js'
-import { CONFIG_KEYS, type ConfigKey } from './keys.js'
-import { type NodeNames, namesKey } from './names.js'
-import { parseConfigText, readConfigText, readConfigValues } from './read.js'
-import { parseSecretKey, readSecretKeyFile } from './secret-key.js'
-import { WrongValue } from './specs.js'
+import { createKeyPair, type KeyPair } from '../base/crypto/index.ts'
+import { ConfigError, ConfigProblems, configError, variableOf } from './errors.ts'
+import { CONFIG_KEYS, type ConfigKey } from './keys.ts'
+import { type NodeNames, namesKey } from './names.ts'
+import { parseConfigText, readConfigText, readConfigValues } from './read.ts'
+import { parseSecretKey, readSecretKeyFile } from './secret-key.ts'
+import { WrongValue } from './specs.ts'
 import {
   findVariables,
   keysOf,
@@ -19,7 +19,7 @@ import {
   readNotedVariables,
   type Variables,
   WITHHELD
-} from './variables.js'
+} from './variables.ts'
 
 type Values = Record<string, unknown>
 

@@ -6,11 +6,11 @@
 
 import { isIP } from 'node:net'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import { checkKey } from '../base/crypto/index.js'
-import type { History } from '../base/model/history.js'
-import { DURATION, isBareM, isDuration, spellOutM } from '../base/util/duration.js'
-import { isJsonObject } from '../base/util/json.js'
-import { messageOf } from '../base/util/thrown.js'
+import { checkKey } from '../base/crypto/index.ts'
+import type { History } from '../base/model/history.ts'
+import { DURATION, isBareM, isDuration, spellOutM } from '../base/util/duration.ts'
+import { isJsonObject } from '../base/util/json.ts'
+import { messageOf } from '../base/util/thrown.ts'
 
 /** A JSON schema fragment. */
 export type JsonFragment = { [name: string]: unknown }

@@ -2,12 +2,12 @@
  * A node's configuration as the rest of the code sees it, after load.ts has checked hp.cfg and filled in the defaults.
  */
 
-import type { KeyPair } from '../base/crypto/index.js'
-import type { History } from '../base/model/history.js'
-import type { ConsensusConfig } from '../base/model/index.js'
-import type { ContractLimits } from '../contract/limits.js'
-import type { SandboxOptions } from '../contract/sandbox/types.js'
-import type { ReadLimits, UserLimits } from './user-limits.js'
+import type { KeyPair } from '../base/crypto/index.ts'
+import type { History } from '../base/model/history.ts'
+import type { ConsensusConfig } from '../base/model/index.ts'
+import type { ContractLimits } from '../contract/limits.ts'
+import type { SandboxOptions } from '../contract/sandbox/types.ts'
+import type { ReadLimits, UserLimits } from './user-limits.ts'
 
 export type LogLevel = 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'fatal' | 'silent'
 

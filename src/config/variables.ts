@@ -6,15 +6,15 @@
  */
 
 import { readFile, rm } from 'node:fs/promises'
-import { replaceFile } from '../base/util/durable-file.js'
-import { statOrNull } from '../base/util/files.js'
-import { errorCodeOf } from '../base/util/thrown.js'
-import { configError, VARIABLE_PREFIX, variableOf } from './errors.js'
-import { findJsonProblem } from './json.js'
-import { CONFIG_KEY_NAMES, CONFIG_KEYS, type ConfigKey } from './keys.js'
-import { nearestWord } from './nearest.js'
-import { contractPaths } from './paths.js'
-import { isJsonObject, WrongValue } from './specs.js'
+import { replaceFile } from '../base/util/durable-file.ts'
+import { statOrNull } from '../base/util/files.ts'
+import { errorCodeOf } from '../base/util/thrown.ts'
+import { configError, VARIABLE_PREFIX, variableOf } from './errors.ts'
+import { findJsonProblem } from './json.ts'
+import { CONFIG_KEY_NAMES, CONFIG_KEYS, type ConfigKey } from './keys.ts'
+import { nearestWord } from './nearest.ts'
+import { contractPaths } from './paths.ts'
+import { isJsonObject, WrongValue } from './specs.ts'
 
 /** Texts by the names of their variables. */
 export type Variables = Readonly<Record<string, string>>

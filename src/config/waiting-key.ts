@@ -8,10 +8,10 @@
 import { constants } from 'node:fs'
 import { open, rm } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
-import { createKeyPair, type KeyPair } from '../base/crypto/index.js'
-import { replaceFile, syncDir, syncUpwards } from '../base/util/durable-file.js'
-import { exists, withOpen } from '../base/util/files.js'
-import { NodeError } from '../base/util/node-error.js'
+import { createKeyPair, type KeyPair } from '../base/crypto/index.ts'
+import { replaceFile, syncDir, syncUpwards } from '../base/util/durable-file.ts'
+import { exists, withOpen } from '../base/util/files.ts'
+import { NodeError } from '../base/util/node-error.ts'
 
 /** In a shared folder, somebody else may have put a link or a pipe there. */
 const READ_FLAGS = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK

@@ -6,7 +6,7 @@
  * have voted on are closed. protocols/consensus.md, "When a validator abstains", has the proofs.
  */
 
-import type { PublicKey } from '../base/model/index.js'
+import type { PublicKey } from '../base/model/index.ts'
 
 /** The clocks of validators differ by less than this. */
 export const CLOCK_MARGIN_MS = 60_000

@@ -5,13 +5,13 @@
  * config.
  */
 
-import { CONFIG_NUMBERS } from '../base/codec/approvals.js'
-import { CodecError } from '../base/codec/canonical.js'
-import { checkConsensusConfig } from '../base/codec/genesis.js'
-import { checkKey } from '../base/crypto/index.js'
-import { numberOf, withNumber } from '../base/model/config-numbers.js'
-import type { ApprovalList, ConfigApproval, ConsensusConfig, Hash, Proposal } from '../base/model/index.js'
-import { quorumOf } from './quorum.js'
+import { CONFIG_NUMBERS } from '../base/codec/approvals.ts'
+import { CodecError } from '../base/codec/canonical.ts'
+import { checkConsensusConfig } from '../base/codec/genesis.ts'
+import { checkKey } from '../base/crypto/index.ts'
+import { numberOf, withNumber } from '../base/model/config-numbers.ts'
+import type { ApprovalList, ConfigApproval, ConsensusConfig, Hash, Proposal } from '../base/model/index.ts'
+import { quorumOf } from './quorum.ts'
 
 /** An approval of this hash leads back to the original program, which each node's hp.cfg names. */
 export const ORIGINAL_PROGRAM: Hash = '0'.repeat(64)

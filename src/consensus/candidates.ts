@@ -4,7 +4,7 @@
  * in an earlier round.
  */
 
-import type { Candidate, PublicKey, VoteSet } from '../base/model/index.js'
+import type { Candidate, PublicKey, VoteSet } from '../base/model/index.ts'
 
 /** Candidates for rounds further ahead than this are not kept. */
 const ROUNDS_AHEAD = 4

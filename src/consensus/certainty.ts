@@ -4,10 +4,10 @@
  * that number. See protocols/consensus.md, "Early answers".
  */
 
-import { numberOf, withNumber } from '../base/model/config-numbers.js'
-import type { ConsensusConfig } from '../base/model/index.js'
-import { WIRE, wireOf, YOUNG_LEDGERS } from '../base/model/wire.js'
-import { liveFaults, quorumOf, safeFaults, supportNeeded } from './quorum.js'
+import { numberOf, withNumber } from '../base/model/config-numbers.ts'
+import type { ConsensusConfig } from '../base/model/index.ts'
+import { WIRE, wireOf, YOUNG_LEDGERS } from '../base/model/wire.ts'
+import { liveFaults, quorumOf, safeFaults, supportNeeded } from './quorum.ts'
 
 /** The number of Byzantine validators that an early answer must tolerate. */
 function toleratedFaults(config: ConsensusConfig, n: number, q: number): number {

@@ -16,10 +16,10 @@ import {
   ledgerHashOf,
   retryHashOf,
   usersHashOf
-} from '../base/codec/ledger.js'
-import { LIMITS } from '../base/codec/limits.js'
-import { REQUEST_BATCH } from '../base/codec/request-batch.js'
-import { blake3Hex } from '../base/crypto/index.js'
+} from '../base/codec/ledger.ts'
+import { LIMITS } from '../base/codec/limits.ts'
+import { REQUEST_BATCH } from '../base/codec/request-batch.ts'
+import { blake3Hex } from '../base/crypto/index.ts'
 import type {
   AgreedResult,
   ConsensusConfig,
@@ -30,19 +30,19 @@ import type {
   Proposal,
   ProposalInput,
   PublicKey
-} from '../base/model/index.js'
-import { isBatch, isSigned, requestsIn } from '../base/model/inputs/index.js'
-import { carriedIn, workOf } from '../base/model/retry.js'
-import { WIRE, wireOf } from '../base/model/wire.js'
-import { changeConfig } from './approvals.js'
-import { keepStrictAnswers } from './certainty.js'
-import { advanceDedupLog, type DedupLog, dedupLogAt, linkAfter } from './dedup-log.js'
-import { roomBeside } from './input-room.js'
-import { advanceNonces, isPremature, isStale, NO_NONCES, type Nonces, orderByNonce } from './nonces.js'
-import { quorumOf, safeFaults, supportNeeded } from './quorum.js'
-import { admitBatches, orderBatches } from './request-batches.js'
-import { chooseLanes, planRetries, type RetryPlan, type Unsettled, unsettledOf } from './retries.js'
-import { applyTrial, isOnTrial } from './trial.js'
+} from '../base/model/index.ts'
+import { isBatch, isSigned, requestsIn } from '../base/model/inputs/index.ts'
+import { carriedIn, workOf } from '../base/model/retry.ts'
+import { WIRE, wireOf } from '../base/model/wire.ts'
+import { changeConfig } from './approvals.ts'
+import { keepStrictAnswers } from './certainty.ts'
+import { advanceDedupLog, type DedupLog, dedupLogAt, linkAfter } from './dedup-log.ts'
+import { roomBeside } from './input-room.ts'
+import { advanceNonces, isPremature, isStale, NO_NONCES, type Nonces, orderByNonce } from './nonces.ts'
+import { quorumOf, safeFaults, supportNeeded } from './quorum.ts'
+import { admitBatches, orderBatches } from './request-batches.ts'
+import { chooseLanes, planRetries, type RetryPlan, type Unsettled, unsettledOf } from './retries.ts'
+import { applyTrial, isOnTrial } from './trial.ts'
 
 /** The facts about the last ledger that the next ledger builds on. */
 export interface LedgerTip {

@@ -1,8 +1,8 @@
-import type { Certificate, ConsensusConfig, Ledger, PublicKey } from '../base/model/index.js'
-import type { ContentFinder } from './content-finder.js'
-import type { Content } from './proposal-book.js'
-import { mayCloseUnanimously } from './unanimity.js'
-import type { VoteBook } from './vote-book.js'
+import type { Certificate, ConsensusConfig, Ledger, PublicKey } from '../base/model/index.ts'
+import type { ContentFinder } from './content-finder.ts'
+import type { Content } from './proposal-book.ts'
+import { mayCloseUnanimously } from './unanimity.ts'
+import type { VoteBook } from './vote-book.ts'
 
 export type Closed = { ledger: Ledger; certificate: Certificate }
 

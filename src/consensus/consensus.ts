@@ -8,16 +8,16 @@ import type {
   Proposal,
   PublicKey,
   Vote
-} from '../base/model/index.js'
-import { isBatch } from '../base/model/inputs/index.js'
-import { WIRE } from '../base/model/wire.js'
-import { wireNeededBy } from '../base/model/wire-needs.js'
-import { Abstention, type AbstentionReason } from './abstention.js'
-import { isCurrent } from './approvals.js'
-import { type LedgerTip, nextTip } from './close-ledger.js'
-import { Decision } from './decision.js'
-import { extendDedupLog, knowsLiveBatches } from './dedup-log.js'
-import { EarlyMessages } from './early.js'
+} from '../base/model/index.ts'
+import { isBatch } from '../base/model/inputs/index.ts'
+import { WIRE } from '../base/model/wire.ts'
+import { wireNeededBy } from '../base/model/wire-needs.ts'
+import { Abstention, type AbstentionReason } from './abstention.ts'
+import { isCurrent } from './approvals.ts'
+import { type LedgerTip, nextTip } from './close-ledger.ts'
+import { Decision } from './decision.ts'
+import { extendDedupLog, knowsLiveBatches } from './dedup-log.ts'
+import { EarlyMessages } from './early.ts'
 import {
   type ConsensusEffect,
   type ConsensusEvent,
@@ -26,14 +26,14 @@ import {
   type Journaled,
   type Timeouts,
   type Timer
-} from './events.js'
-import { Invariants } from './invariants.js'
-import { ProposalScheduler } from './proposal-scheduler.js'
-import { quorumOf } from './quorum.js'
-import { ResultTally } from './result-tally.js'
-import { RoundTimeouts } from './round-timeouts.js'
-import { SlowValidatorDetector } from './slow-validator-detector.js'
-import { Timers } from './timers.js'
+} from './events.ts'
+import { Invariants } from './invariants.ts'
+import { ProposalScheduler } from './proposal-scheduler.ts'
+import { quorumOf } from './quorum.ts'
+import { ResultTally } from './result-tally.ts'
+import { RoundTimeouts } from './round-timeouts.ts'
+import { SlowValidatorDetector } from './slow-validator-detector.ts'
+import { Timers } from './timers.ts'
 
 /**
  * The consensus core of one node: leaderless proposals in front of Tendermint's prevote, precommit and lock (Buchman,

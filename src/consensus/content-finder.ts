@@ -4,10 +4,10 @@
  * ledger, and asks a hint's author for the proposals that are missing here.
  */
 
-import type { Hash, PublicKey } from '../base/model/index.js'
-import type { ConsensusEffect } from './events.js'
-import type { Content, ProposalBook } from './proposal-book.js'
-import type { Timers } from './timers.js'
+import type { Hash, PublicKey } from '../base/model/index.ts'
+import type { ConsensusEffect } from './events.ts'
+import type { Content, ProposalBook } from './proposal-book.ts'
+import type { Timers } from './timers.ts'
 
 /** One validator's claim about a ledger's proposals. A false claim only yields another hash. */
 interface Hint {

@@ -1,10 +1,10 @@
-import type { CandidateBook } from './candidates.js'
-import type { ContentFinder } from './content-finder.js'
-import type { Lock } from './events.js'
-import type { RoundTimeouts } from './round-timeouts.js'
-import type { SlowValidatorDetector } from './slow-validator-detector.js'
-import type { Timers } from './timers.js'
-import type { VoteBook } from './vote-book.js'
+import type { CandidateBook } from './candidates.ts'
+import type { ContentFinder } from './content-finder.ts'
+import type { Lock } from './events.ts'
+import type { RoundTimeouts } from './round-timeouts.ts'
+import type { SlowValidatorDetector } from './slow-validator-detector.ts'
+import type { Timers } from './timers.ts'
+import type { VoteBook } from './vote-book.ts'
 
 /** A round opens after this many timeouts at the latest. Three bring every validator through the round before. */
 const OPEN_WAIT = 4

@@ -12,21 +12,21 @@
  * protocols/consensus.md has the proofs.
  */
 
-import type { Candidate, ConsensusConfig, Hash, Proposal, PublicKey, Vote, VoteKind } from '../base/model/index.js'
-import { CandidateBook } from './candidates.js'
-import type { LedgerTip } from './close-ledger.js'
-import { type Closed, Closing } from './closing.js'
-import { ContentFinder } from './content-finder.js'
-import { Coordination } from './coordination.js'
-import { Dissent } from './dissent.js'
-import type { ConsensusEffect, Journaled, Lock, Timeouts, TimerKind } from './events.js'
-import type { ReleaseEvidence } from './invariants.js'
-import { type Content, ProposalBook } from './proposal-book.js'
-import { RollCall } from './roll-call.js'
-import type { RoundTimeouts } from './round-timeouts.js'
-import type { SlowValidatorDetector } from './slow-validator-detector.js'
-import type { Timers } from './timers.js'
-import { type Tally, VoteBook } from './vote-book.js'
+import type { Candidate, ConsensusConfig, Hash, Proposal, PublicKey, Vote, VoteKind } from '../base/model/index.ts'
+import { CandidateBook } from './candidates.ts'
+import type { LedgerTip } from './close-ledger.ts'
+import { type Closed, Closing } from './closing.ts'
+import { ContentFinder } from './content-finder.ts'
+import { Coordination } from './coordination.ts'
+import { Dissent } from './dissent.ts'
+import type { ConsensusEffect, Journaled, Lock, Timeouts, TimerKind } from './events.ts'
+import type { ReleaseEvidence } from './invariants.ts'
+import { type Content, ProposalBook } from './proposal-book.ts'
+import { RollCall } from './roll-call.ts'
+import type { RoundTimeouts } from './round-timeouts.ts'
+import type { SlowValidatorDetector } from './slow-validator-detector.ts'
+import type { Timers } from './timers.ts'
+import { type Tally, VoteBook } from './vote-book.ts'
 
 export interface DecisionOptions {
   self: PublicKey

@@ -17,10 +17,10 @@
  * 12:06 has expired, so the record is no longer needed. protocols/requests.md has the argument.
  */
 
-import { dedupLinkOf } from '../base/codec/dedup-record.js'
-import { REQUEST_BATCH } from '../base/codec/request-batch.js'
-import type { DedupLink, DedupRecord, Hash, Ledger, LedgerInput } from '../base/model/index.js'
-import { type Input, isBatch } from '../base/model/inputs/index.js'
+import { dedupLinkOf } from '../base/codec/dedup-record.ts'
+import { REQUEST_BATCH } from '../base/codec/request-batch.ts'
+import type { DedupLink, DedupRecord, Hash, Ledger, LedgerInput } from '../base/model/index.ts'
+import { type Input, isBatch } from '../base/model/inputs/index.ts'
 
 export const DEDUP_LIMITS = {
   /** Once the live records hold this many ids, ledgers take batches only as their time passes. */

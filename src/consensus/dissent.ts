@@ -1,6 +1,6 @@
-import type { Hash, PublicKey } from '../base/model/index.js'
-import { safeFaults } from './quorum.js'
-import type { VoteBook } from './vote-book.js'
+import type { Hash, PublicKey } from '../base/model/index.ts'
+import { safeFaults } from './quorum.ts'
+import type { VoteBook } from './vote-book.ts'
 
 /**
  * Decides when this validator's pledge is released. A pledge is a prevote in round 0 that binds like a lock, because

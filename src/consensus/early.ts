@@ -1,4 +1,4 @@
-import type { Attestation, Candidate, Proposal, PublicKey, Vote } from '../base/model/index.js'
+import type { Attestation, Candidate, Proposal, PublicKey, Vote } from '../base/model/index.ts'
 
 /** Early votes are kept only for this many rounds. */
 const ROUNDS = 4

@@ -17,9 +17,9 @@ import type {
   Vote,
   VoteKind,
   VoteSet
-} from '../base/model/index.js'
-import type { AbstentionReason } from './abstention.js'
-import type { LedgerTip } from './close-ledger.js'
+} from '../base/model/index.ts'
+import type { AbstentionReason } from './abstention.ts'
+import type { LedgerTip } from './close-ledger.ts'
 
 export interface ConsensusOptions {
   /** The wire version that a config puts in force. By default it is the newest. */

@@ -4,11 +4,11 @@
  * protocols/retries.md, "Room for new inputs", has the argument.
  */
 
-import { LIMITS } from '../base/codec/limits.js'
-import type { ConsensusConfig, LedgerInput } from '../base/model/index.js'
-import { requestsIn } from '../base/model/inputs/index.js'
-import { WIRE, wireOf } from '../base/model/wire.js'
-import { CROWDED_FAMILIES } from './retries.js'
+import { LIMITS } from '../base/codec/limits.ts'
+import type { ConsensusConfig, LedgerInput } from '../base/model/index.ts'
+import { requestsIn } from '../base/model/inputs/index.ts'
+import { WIRE, wireOf } from '../base/model/wire.ts'
+import { CROWDED_FAMILIES } from './retries.ts'
 
 export interface InputRoom {
   bytes: number

@@ -15,12 +15,12 @@
  * for Y from round 2 or 3. protocols/consensus.md, "Invariants", lists the rules.
  */
 
-import type { ConsensusConfig, ExecutionResult, Hash, PublicKey, VoteKind, VoteSet } from '../base/model/index.js'
-import { type LedgerTip, resultKeyOf } from './close-ledger.js'
-import type { Closed } from './closing.js'
-import type { ConsensusEffect, Journaled, Lock } from './events.js'
-import { quorumOf, safeFaults } from './quorum.js'
-import { mayCloseUnanimously } from './unanimity.js'
+import type { ConsensusConfig, ExecutionResult, Hash, PublicKey, VoteKind, VoteSet } from '../base/model/index.ts'
+import { type LedgerTip, resultKeyOf } from './close-ledger.ts'
+import type { Closed } from './closing.ts'
+import type { ConsensusEffect, Journaled, Lock } from './events.ts'
+import { quorumOf, safeFaults } from './quorum.ts'
+import { mayCloseUnanimously } from './unanimity.ts'
 
 type Effect<Type> = Extract<ConsensusEffect, { type: Type }>
 

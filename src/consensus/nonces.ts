@@ -4,9 +4,9 @@
  * signature a second time, or an input after a later one of the same user.
  */
 
-import { LIMITS } from '../base/codec/limits.js'
-import type { Hash, Input, PublicKey } from '../base/model/index.js'
-import { isSigned } from '../base/model/inputs/index.js'
+import { LIMITS } from '../base/codec/limits.ts'
+import type { Hash, Input, PublicKey } from '../base/model/index.ts'
+import { isSigned } from '../base/model/inputs/index.ts'
 
 /** A user's last signed input, and the ledger that took it. */
 export interface LastNonce {

@@ -1,6 +1,6 @@
-import type { ConsensusConfig, Hash, Ledger, Proposal, PublicKey } from '../base/model/index.js'
-import { closeLedger, type LedgerTip } from './close-ledger.js'
-import { quorumOf } from './quorum.js'
+import type { ConsensusConfig, Hash, Ledger, Proposal, PublicKey } from '../base/model/index.ts'
+import { closeLedger, type LedgerTip } from './close-ledger.ts'
+import { quorumOf } from './quorum.ts'
 
 /** Limits the ledgers that are kept for one seq, because a Byzantine validator can name many candidates. */
 const LEDGERS_MAX = 64

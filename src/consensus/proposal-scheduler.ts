@@ -1,8 +1,8 @@
-import type { ConsensusConfig, ExecutionResult } from '../base/model/index.js'
-import type { SchedulerTimerKind } from './events.js'
-import type { Outlook } from './result-tally.js'
-import type { Timers } from './timers.js'
-import { isOnTrial } from './trial.js'
+import type { ConsensusConfig, ExecutionResult } from '../base/model/index.ts'
+import type { SchedulerTimerKind } from './events.ts'
+import type { Outlook } from './result-tally.ts'
+import type { Timers } from './timers.ts'
+import { isOnTrial } from './trial.ts'
 
 /** How a validator states its result of the last ledger. */
 export interface Turn {

@@ -4,10 +4,10 @@
  * protocols/requests.md has the argument.
  */
 
-import { REQUEST_BATCH } from '../base/codec/request-batch.js'
-import type { Hash, Input, LedgerInput, Proposal, PublicKey } from '../base/model/index.js'
-import { isBatch } from '../base/model/inputs/index.js'
-import { type DedupLog, findTaken, isCrowded, loggedIdOf } from './dedup-log.js'
+import { REQUEST_BATCH } from '../base/codec/request-batch.ts'
+import type { Hash, Input, LedgerInput, Proposal, PublicKey } from '../base/model/index.ts'
+import { isBatch } from '../base/model/inputs/index.ts'
+import { type DedupLog, findTaken, isCrowded, loggedIdOf } from './dedup-log.ts'
 
 export type BatchInput = LedgerInput<'batch'>
 

@@ -1,6 +1,6 @@
-import type { ConsensusConfig, ExecutionResult, PublicKey } from '../base/model/index.js'
-import { certaintyNeeded } from './certainty.js'
-import { resultKeyOf } from './close-ledger.js'
+import type { ConsensusConfig, ExecutionResult, PublicKey } from '../base/model/index.ts'
+import { certaintyNeeded } from './certainty.ts'
+import { resultKeyOf } from './close-ledger.ts'
 
 /** Whether the result of the last execution is certain before the next ledger, or can still become so. */
 export type Outlook = 'certain' | 'open' | 'hopeless'

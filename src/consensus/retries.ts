@@ -19,10 +19,10 @@
  * the rules and the argument.
  */
 
-import { RETRY_LIMITS } from '../base/codec/limits.js'
-import { REQUEST_BATCH } from '../base/codec/request-batch.js'
-import type { AgreedResult, Ledger, LedgerInput, Proposal, PublicKey } from '../base/model/index.js'
-import { requestsIn } from '../base/model/inputs/index.js'
+import { RETRY_LIMITS } from '../base/codec/limits.ts'
+import { REQUEST_BATCH } from '../base/codec/request-batch.ts'
+import type { AgreedResult, Ledger, LedgerInput, Proposal, PublicKey } from '../base/model/index.ts'
+import { requestsIn } from '../base/model/inputs/index.ts'
 import {
   hasEffect,
   type RequestReport,
@@ -32,8 +32,8 @@ import {
   STOP_CAUSES,
   type Stop,
   workOf
-} from '../base/model/retry.js'
-import { WIRE } from '../base/model/wire.js'
+} from '../base/model/retry.ts'
+import { WIRE } from '../base/model/wire.ts'
 
 /** Executions without effect may take this long before a group is over, or twice their limit if that is longer. */
 const PATIENCE_MS = 60_000

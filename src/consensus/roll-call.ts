@@ -10,12 +10,12 @@
  * them.
  */
 
-import type { Proposal, PublicKey, VoteKind } from '../base/model/index.js'
-import type { ProposalBook } from './proposal-book.js'
-import type { RoundTimeouts } from './round-timeouts.js'
-import { type Selection, selectProposals } from './selection.js'
-import type { SlowValidatorDetector } from './slow-validator-detector.js'
-import type { VoteBook } from './vote-book.js'
+import type { Proposal, PublicKey, VoteKind } from '../base/model/index.ts'
+import type { ProposalBook } from './proposal-book.ts'
+import type { RoundTimeouts } from './round-timeouts.ts'
+import { type Selection, selectProposals } from './selection.ts'
+import type { SlowValidatorDetector } from './slow-validator-detector.ts'
+import type { VoteBook } from './vote-book.ts'
 
 export interface RollCallOptions {
   self: PublicKey

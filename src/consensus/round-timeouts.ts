@@ -4,7 +4,7 @@
  * each round as in Tendermint, and on which liveness rests.
  */
 
-import { DEFAULT_TIMEOUTS, type Measures, type Timeouts } from './events.js'
+import { DEFAULT_TIMEOUTS, type Measures, type Timeouts } from './events.ts'
 
 /** The shortest tick, as a share of `proposeMs`. With more than a few validators, it grows with their messages. */
 const TICK_MIN = 1 / 50

@@ -15,11 +15,11 @@
  * safety. See protocols/consensus.md, "Slow validators".
  */
 
-import type { Proposal, PublicKey } from '../base/model/index.js'
-import { WIRE } from '../base/model/wire.js'
-import { countApprovals } from './approvals.js'
-import type { RoundTimeouts } from './round-timeouts.js'
-import type { SlowValidatorDetector } from './slow-validator-detector.js'
+import type { Proposal, PublicKey } from '../base/model/index.ts'
+import { WIRE } from '../base/model/wire.ts'
+import { countApprovals } from './approvals.ts'
+import type { RoundTimeouts } from './round-timeouts.ts'
+import type { SlowValidatorDetector } from './slow-validator-detector.ts'
 
 /** Hearings are held in the ledgers whose seq is a multiple of this. */
 const HEARING_EVERY = 8

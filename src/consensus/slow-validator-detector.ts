@@ -12,7 +12,7 @@
  * See protocols/consensus.md, "Slow validators".
  */
 
-import type { PublicKey } from '../base/model/index.js'
+import type { PublicKey } from '../base/model/index.ts'
 
 /** A validator becomes slow when this node has waited this many ticks for it, less one tick for each ledger. */
 const DEBT_MAX = 8

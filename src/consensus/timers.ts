@@ -1,4 +1,4 @@
-import type { ConsensusEffect, RoundTimerKind, TimerKind } from './events.js'
+import type { ConsensusEffect, RoundTimerKind, TimerKind } from './events.ts'
 
 /** These timers last for a whole seq. The other timers belong to one round. */
 const LASTING = new Set<TimerKind>(['resend', 'min-pace', 'idle-pace', 'tick'])

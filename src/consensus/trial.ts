@@ -2,9 +2,9 @@
  * A deployed program is on trial for one ledger, which takes no inputs. The agreed result of that ledger keeps the
  * program, or brings back the one before it. protocols/deploy.md has the argument.
  */
-import type { AgreedResult, ConsensusConfig } from '../base/model/index.js'
-import { WIRE, wireOf } from '../base/model/wire.js'
-import { ORIGINAL_PROGRAM } from './approvals.js'
+import type { AgreedResult, ConsensusConfig } from '../base/model/index.ts'
+import { WIRE, wireOf } from '../base/model/wire.ts'
+import { ORIGINAL_PROGRAM } from './approvals.ts'
 
 /** True if the ledger that puts this config in force is the trial of its program. */
 export function isOnTrial(config: Pick<ConsensusConfig, 'fallback'> | null): boolean {

@@ -1,6 +1,6 @@
-import type { ConsensusConfig } from '../base/model/index.js'
-import { WIRE } from '../base/model/wire.js'
-import { quorumOf, safeFaults } from './quorum.js'
+import type { ConsensusConfig } from '../base/model/index.ts'
+import { WIRE } from '../base/model/wire.ts'
+import { quorumOf, safeFaults } from './quorum.ts'
 
 /**
  * True if the prevotes of all validators in round 0 close this ledger, without precommits. Each such prevote is then

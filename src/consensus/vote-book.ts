@@ -1,4 +1,4 @@
-import type { Hash, PublicKey, Vote, VoteKind, VoteSet } from '../base/model/index.js'
+import type { Hash, PublicKey, Vote, VoteKind, VoteSet } from '../base/model/index.ts'
 
 /** Votes for rounds further ahead than this are only noted as seen, so that memory stays bounded. */
 const ROUNDS_AHEAD = 8

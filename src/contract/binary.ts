@@ -2,9 +2,9 @@
 
 import { statSync } from 'node:fs'
 import { basename, dirname, isAbsolute, resolve } from 'node:path'
-import { adviseOnNotExecutable, findInPath, isExecutable } from '../base/util/executable.js'
-import { orElse } from '../base/util/thrown.js'
-import { ContractError } from './errors.js'
+import { adviseOnNotExecutable, findInPath, isExecutable } from '../base/util/executable.ts'
+import { orElse } from '../base/util/thrown.ts'
+import { ContractError } from './errors.ts'
 
 /**
  * The absolute path of the contract's executable. A relative path is taken from the node directory; a bare name

@@ -1,8 +1,8 @@
 /** The errors for a contract that could not be started, with advice for the operator on each common system error. */
 
-import { CodedError } from '../base/util/coded-error.js'
-import { errorCodeOf, messageOf } from '../base/util/thrown.js'
-import { checkShebang } from './shebang.js'
+import { CodedError } from '../base/util/coded-error.ts'
+import { errorCodeOf, messageOf } from '../base/util/thrown.ts'
+import { checkShebang } from './shebang.ts'
 
 export type ContractErrorCode =
   | 'invalid-options'

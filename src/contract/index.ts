@@ -9,12 +9,12 @@
  * - `party-line` lets the contracts of all nodes exchange messages while they execute the same ledger.
  */
 
-export { ContractError } from './errors.js'
-export { type ContractLimits, DEFAULT_LIMITS } from './limits.js'
-export { budgetOf } from './run/marks.js'
-export { ContractRunner } from './runner.js'
-export type { SandboxFact, SandboxMode } from './sandbox/types.js'
-export { findSandboxLack } from './sandbox-lack.js'
+export { ContractError } from './errors.ts'
+export { type ContractLimits, DEFAULT_LIMITS } from './limits.ts'
+export { budgetOf } from './run/marks.ts'
+export { ContractRunner } from './runner.ts'
+export type { SandboxFact, SandboxMode } from './sandbox/types.ts'
+export { findSandboxLack } from './sandbox-lack.ts'
 export type {
   DeployedProgram,
   Execution,
@@ -27,4 +27,4 @@ export type {
   ReceivedNplMessage,
   RunnerOptions,
   StoppedRequests
-} from './types.js'
+} from './types.ts'

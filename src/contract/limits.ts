@@ -1,7 +1,7 @@
 /** The resource limits of a contract, with their defaults and valid ranges. */
 
-import { CONFIG_RANGES } from '../base/codec/limits.js'
-import { ContractError } from './errors.js'
+import { CONFIG_RANGES } from '../base/codec/limits.ts'
+import { ContractError } from './errors.ts'
 
 /**
  * The largest message that a SOCK_SEQPACKET socket passes with the kernel's default buffers. It is also HotPocket's

@@ -13,7 +13,7 @@ import {
   rmSync
 } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { errorCodeOf } from '../base/util/thrown.js'
+import { errorCodeOf } from '../base/util/thrown.ts'
 
 /** A log file that is rotated once it is full. Rotation happens only in `open`, and so never during an execution. */
 export class LogFile {

@@ -1,9 +1,9 @@
 /** Writes the index beside one log of a contract, by which an operator finds the lines of a request. */
 import { fstatSync, writeSync } from 'node:fs'
-import { checksumOf, formatPiece, timesNameOf } from '../base/logs/log-times.js'
-import type { ContractLimits } from './limits.js'
-import { LogFile } from './log-files.js'
-import type { Execution } from './types.js'
+import { checksumOf, formatPiece, timesNameOf } from '../base/logs/log-times.ts'
+import type { ContractLimits } from './limits.ts'
+import { LogFile } from './log-files.ts'
+import type { Execution } from './types.ts'
 
 export class LogTimes {
   /** What is written belongs to this ledger. Reads set none, and so get no index. */

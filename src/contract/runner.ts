@@ -5,34 +5,34 @@
  * and rolling back the state are left to the caller.
  */
 
-import { findEditionIn } from '../base/compat/edition.js'
-import type { Hash, PublicKey } from '../base/model/index.js'
-import { describeProgramFault } from '../base/model/program-fault.js'
-import { BoundedMap } from '../base/util/collections/index.js'
-import { ContractError } from './errors.js'
-import { runFdList } from './fdlist/run.js'
-import { HotPocketInterface } from './hotpocket/run.js'
-import { type ContractLimits, checkLimits } from './limits.js'
-import { EarlyPartyMessages } from './party-line/early-messages.js'
-import { PartyLine } from './party-line/party-line.js'
-import { PartyLineWaits } from './party-line/waits.js'
-import { buildEnvironment } from './process/command.js'
-import { DiskUsage } from './process/disk-usage.js'
-import { OrphanReaper } from './process/orphan-reaper.js'
-import { RunMarker } from './process/run-marker.js'
-import { RESIDENT_PARTY_LINE, ResidentInterface } from './resident/run.js'
-import { AgreedWorld, adapterOf, type WorldLack } from './run/agreed-world.js'
-import { findBudget, RequestClock } from './run/marks.js'
-import { programVariables } from './run/program-variables.js'
-import { pythonVariables } from './run/python.js'
-import { hasRoom } from './run/read-room.js'
-import { Supervisor } from './run/supervisor.js'
-import { createRunTools, type RunTools } from './run/tools.js'
-import { trialVariables } from './run/trial.js'
-import type { RunContext, RunResult } from './run/types.js'
-import { DeviceGuard } from './sandbox/devices.js'
-import type { SandboxFact } from './sandbox/types.js'
-import type { StartFacts } from './start/starter.js'
+import { findEditionIn } from '../base/compat/edition.ts'
+import type { Hash, PublicKey } from '../base/model/index.ts'
+import { describeProgramFault } from '../base/model/program-fault.ts'
+import { BoundedMap } from '../base/util/collections/index.ts'
+import { ContractError } from './errors.ts'
+import { runFdList } from './fdlist/run.ts'
+import { HotPocketInterface } from './hotpocket/run.ts'
+import { type ContractLimits, checkLimits } from './limits.ts'
+import { EarlyPartyMessages } from './party-line/early-messages.ts'
+import { PartyLine } from './party-line/party-line.ts'
+import { PartyLineWaits } from './party-line/waits.ts'
+import { buildEnvironment } from './process/command.ts'
+import { DiskUsage } from './process/disk-usage.ts'
+import { OrphanReaper } from './process/orphan-reaper.ts'
+import { RunMarker } from './process/run-marker.ts'
+import { RESIDENT_PARTY_LINE, ResidentInterface } from './resident/run.ts'
+import { AgreedWorld, adapterOf, type WorldLack } from './run/agreed-world.ts'
+import { findBudget, RequestClock } from './run/marks.ts'
+import { programVariables } from './run/program-variables.ts'
+import { pythonVariables } from './run/python.ts'
+import { hasRoom } from './run/read-room.ts'
+import { Supervisor } from './run/supervisor.ts'
+import { createRunTools, type RunTools } from './run/tools.ts'
+import { trialVariables } from './run/trial.ts'
+import type { RunContext, RunResult } from './run/types.ts'
+import { DeviceGuard } from './sandbox/devices.ts'
+import type { SandboxFact } from './sandbox/types.ts'
+import type { StartFacts } from './start/starter.ts'
 import type {
   Execution,
   ExecutionOutcome,
@@ -41,7 +41,7 @@ import type {
   ReceivedNplMessage,
   RunnerCapabilities,
   RunnerOptions
-} from './types.js'
+} from './types.ts'
 
 /** For this many finished executions, a late node still gets our end message. */
 const FINISHED_MAX = 16

@@ -6,12 +6,12 @@
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
-import { loadLibc } from '../base/system/libc.js'
-import { usesLinux } from '../base/system/platform.js'
-import { withTempDir } from '../base/util/files.js'
-import { DEFAULT_LIMITS } from './limits.js'
-import { ContractRunner } from './runner.js'
-import { checkLayout } from './sandbox/layout.js'
+import { loadLibc } from '../base/system/libc.ts'
+import { usesLinux } from '../base/system/platform.ts'
+import { withTempDir } from '../base/util/files.ts'
+import { DEFAULT_LIMITS } from './limits.ts'
+import { ContractRunner } from './runner.ts'
+import { checkLayout } from './sandbox/layout.ts'
 
 /**
  * Starts the sandbox as a node does. Call it while no contract of this process runs.

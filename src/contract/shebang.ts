@@ -1,6 +1,6 @@
 import { constants, openSync, readSync } from 'node:fs'
-import { withFd } from '../base/util/files.js'
-import { orElse } from '../base/util/thrown.js'
+import { withFd } from '../base/util/files.ts'
+import { orElse } from '../base/util/thrown.ts'
 
 /** The kernel reads no more of a shebang line. */
 const LINE_BYTES = 256

@@ -2,11 +2,11 @@ import { randomBytes } from 'node:crypto'
 import { accessSync, closeSync, constants, fstatSync, openSync, unlinkSync, writeSync, writevSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { measureDisk, measureSizedDisk } from '../base/system/disk-room.js'
-import { hasCalls, type Libc } from '../base/system/libc.js'
-import { readAtSync } from '../base/util/file-io.js'
-import { withFd } from '../base/util/files.js'
-import { errorCodeOf } from '../base/util/thrown.js'
+import { measureDisk, measureSizedDisk } from '../base/system/disk-room.ts'
+import { hasCalls, type Libc } from '../base/system/libc.ts'
+import { readAtSync } from '../base/util/file-io.ts'
+import { withFd } from '../base/util/files.ts'
+import { errorCodeOf } from '../base/util/thrown.ts'
 
 /** O_TMPFILE of Linux (a file without a name), which node:fs does not list. O_DIRECTORY has another value on ARM64. */
 const O_TMPFILE = 0o20000000 | constants.O_DIRECTORY

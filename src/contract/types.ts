@@ -6,15 +6,15 @@
  */
 
 import type { Logger } from 'pino'
-import type { ConsensusConfig, Hash, PublicKey, UserOutput } from '../base/model/index.js'
-import type { JobReport } from '../base/model/jobs.js'
-import type { ProgramFault } from '../base/model/program-fault.js'
-import type { RequestReport } from '../base/model/retry.js'
-import type { WrittenFile } from '../base/system/file-writes.js'
-import type { BoundLibc } from '../base/system/libc.js'
-import type { ContractLimits } from './limits.js'
-import type { SandboxOptions } from './sandbox/types.js'
-import type { Intercept } from './start/types.js'
+import type { ConsensusConfig, Hash, PublicKey, UserOutput } from '../base/model/index.ts'
+import type { JobReport } from '../base/model/jobs.ts'
+import type { ProgramFault } from '../base/model/program-fault.ts'
+import type { RequestReport } from '../base/model/retry.ts'
+import type { WrittenFile } from '../base/system/file-writes.ts'
+import type { BoundLibc } from '../base/system/libc.ts'
+import type { ContractLimits } from './limits.ts'
+import type { SandboxOptions } from './sandbox/types.ts'
+import type { Intercept } from './start/types.ts'
 
 export interface RunnerOptions {
   /** Contract directory, absolute: the working directory of the contract. */

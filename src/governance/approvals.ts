@@ -13,14 +13,14 @@
  */
 
 import type { Logger } from 'pino'
-import { APPROVALS_MAX, decodeApprovals, encodeApprovals } from '../base/codec/index.js'
-import * as pb from '../base/codec/pb/consensus.js'
-import { targetOfApproval } from '../base/model/approval-target.js'
-import type { ConfigApproval, ConsensusConfig, Hash, Ledger, PendingChange, PublicKey } from '../base/model/index.js'
-import { Mutex } from '../base/util/mutex.js'
-import { applyApprovals, compareApprovals, isFulfilled } from '../consensus/approvals.js'
-import { isOnTrial } from '../consensus/trial.js'
-import type { MetaStore } from '../storage/ledger/index.js'
+import { APPROVALS_MAX, decodeApprovals, encodeApprovals } from '../base/codec/index.ts'
+import * as pb from '../base/codec/pb/consensus.ts'
+import { targetOfApproval } from '../base/model/approval-target.ts'
+import type { ConfigApproval, ConsensusConfig, Hash, Ledger, PendingChange, PublicKey } from '../base/model/index.ts'
+import { Mutex } from '../base/util/mutex.ts'
+import { applyApprovals, compareApprovals, isFulfilled } from '../consensus/approvals.ts'
+import { isOnTrial } from '../consensus/trial.ts'
+import type { MetaStore } from '../storage/ledger/index.ts'
 
 /** A component that derives approvals from a current condition, for each proposal. They are never stored. */
 export interface ApprovalSource {

@@ -9,17 +9,17 @@
  */
 
 import type { Logger } from 'pino'
-import { checkInteger, decodeCanonical, hashOf, hashToBytes } from '../base/codec/index.js'
-import * as pb from '../base/codec/pb/join.js'
-import type { Ledger, PublicKey } from '../base/model/index.js'
-import { Mutex } from '../base/util/mutex.js'
-import { pause } from '../base/util/pause.js'
-import type { AgreedChain, LedgerListener } from '../engine/api/engine.js'
-import { JOIN_SERVICES } from '../network/fetch/service-names.js'
-import type { Network } from '../network/index.js'
-import { Introductions } from './introductions.js'
-import type { Invitations } from './invitations.js'
-import { GUESTS_MAX, type GuestList, type GuestLists } from './join/guest-lists.js'
+import { checkInteger, decodeCanonical, hashOf, hashToBytes } from '../base/codec/index.ts'
+import * as pb from '../base/codec/pb/join.ts'
+import type { Ledger, PublicKey } from '../base/model/index.ts'
+import { Mutex } from '../base/util/mutex.ts'
+import { pause } from '../base/util/pause.ts'
+import type { AgreedChain, LedgerListener } from '../engine/api/engine.ts'
+import { JOIN_SERVICES } from '../network/fetch/service-names.ts'
+import type { Network } from '../network/index.ts'
+import { Introductions } from './introductions.ts'
+import type { Invitations } from './invitations.ts'
+import { GUESTS_MAX, type GuestList, type GuestLists } from './join/guest-lists.ts'
 
 const ANSWER_BYTES = 64 * GUESTS_MAX
 const LIMITS = { maxRequestBytes: 16, maxResponseBytes: ANSWER_BYTES, rateLimit: { perSecond: 5, burst: 50 } }

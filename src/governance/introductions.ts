@@ -11,19 +11,19 @@
  * for which it would be banned. "Through a relay" in protocols/join.md has the wire format.
  */
 
-import { decodeCanonical, hashOf, hashToBytes, LIMITS } from '../base/codec/index.js'
-import * as pb from '../base/codec/pb/join.js'
-import type { Hash, PublicKey } from '../base/model/index.js'
-import { BoundedMap } from '../base/util/collections/index.js'
-import { Mutex } from '../base/util/mutex.js'
-import { pause } from '../base/util/pause.js'
-import { TokenBucket } from '../base/util/rates/token-bucket.js'
-import type { AgreedChain } from '../engine/api/engine.js'
-import { readRequest } from '../network/fetch/read-request.js'
-import { JOIN_SERVICES } from '../network/fetch/service-names.js'
-import { type Network, RequestError } from '../network/index.js'
-import { INVITATIONS_MAX, type Invitations } from './invitations.js'
-import { decodeIntroduction, encodeIntroduction, INTRODUCTION_BYTES, openClaim } from './join/claims.js'
+import { decodeCanonical, hashOf, hashToBytes, LIMITS } from '../base/codec/index.ts'
+import * as pb from '../base/codec/pb/join.ts'
+import type { Hash, PublicKey } from '../base/model/index.ts'
+import { BoundedMap } from '../base/util/collections/index.ts'
+import { Mutex } from '../base/util/mutex.ts'
+import { pause } from '../base/util/pause.ts'
+import { TokenBucket } from '../base/util/rates/token-bucket.ts'
+import type { AgreedChain } from '../engine/api/engine.ts'
+import { readRequest } from '../network/fetch/read-request.ts'
+import { JOIN_SERVICES } from '../network/fetch/service-names.ts'
+import { type Network, RequestError } from '../network/index.ts'
+import { INVITATIONS_MAX, type Invitations } from './invitations.ts'
+import { decodeIntroduction, encodeIntroduction, INTRODUCTION_BYTES, openClaim } from './join/claims.ts'
 
 const KEYS_BYTES = 40 * INVITATIONS_MAX
 /** Claims that arrive within this time share one request for the inviter's keys. */

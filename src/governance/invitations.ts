@@ -14,15 +14,15 @@
  */
 
 import * as v from 'valibot'
-import type { ConfigApproval, Hash, Ledger, PublicKey } from '../base/model/index.js'
-import type { AgreedChain, LedgerListener } from '../engine/api/engine.js'
-import { JOIN_SERVICES } from '../network/fetch/service-names.js'
-import { type Network, RequestError } from '../network/index.js'
-import { type MetaStore, readStored, writeStored } from '../storage/ledger/index.js'
-import type { ApprovalSource } from './approvals.js'
-import { CLAIM_BYTES, openClaim, renewExpiry } from './join/claims.js'
-import type { Guest, GuestLists } from './join/guest-lists.js'
-import type { InvitationRequest } from './types.js'
+import type { ConfigApproval, Hash, Ledger, PublicKey } from '../base/model/index.ts'
+import type { AgreedChain, LedgerListener } from '../engine/api/engine.ts'
+import { JOIN_SERVICES } from '../network/fetch/service-names.ts'
+import { type Network, RequestError } from '../network/index.ts'
+import { type MetaStore, readStored, writeStored } from '../storage/ledger/index.ts'
+import type { ApprovalSource } from './approvals.ts'
+import { CLAIM_BYTES, openClaim, renewExpiry } from './join/claims.ts'
+import type { Guest, GuestLists } from './join/guest-lists.ts'
+import type { InvitationRequest } from './types.ts'
 
 const META = 'invitations'
 export const INVITATIONS_MAX = 256

@@ -1,19 +1,19 @@
 /** Assembles governance. Membership comes first, because the network asks it which peers to admit. */
 
-import { adapterOf } from '../contract/run/agreed-world.js'
-import type { GovernanceLayer, NodeContext, Stores } from '../engine/api/engine.js'
-import { forPart } from '../engine/api/engine.js'
-import { Approvals } from './approvals.js'
-import { openPrograms } from './deploy/index.js'
-import type { Programs } from './deploy/programs.js'
-import { Trials } from './deploy/trials.js'
-import { Guests } from './guests.js'
-import { Invitations } from './invitations.js'
-import { GuestLists } from './join/guest-lists.js'
-import { serveJoining } from './join/join-services.js'
-import { JoinedId } from './join/named-validators.js'
-import { requestsPerLedger } from './programs/budget.js'
-import { WireUpgrade } from './wire-upgrade.js'
+import { adapterOf } from '../contract/run/agreed-world.ts'
+import type { GovernanceLayer, NodeContext, Stores } from '../engine/api/engine.ts'
+import { forPart } from '../engine/api/engine.ts'
+import { Approvals } from './approvals.ts'
+import { openPrograms } from './deploy/index.ts'
+import type { Programs } from './deploy/programs.ts'
+import { Trials } from './deploy/trials.ts'
+import { Guests } from './guests.ts'
+import { Invitations } from './invitations.ts'
+import { GuestLists } from './join/guest-lists.ts'
+import { serveJoining } from './join/join-services.ts'
+import { JoinedId } from './join/named-validators.ts'
+import { requestsPerLedger } from './programs/budget.ts'
+import { WireUpgrade } from './wire-upgrade.ts'
 
 export type Membership = Readonly<Awaited<ReturnType<typeof openMembership>>>
 

@@ -1,6 +1,6 @@
 /** Deploys and invitations as operators see them. The admin API sends these values as JSON. */
 
-import type { Hash, PublicKey } from '../base/model/index.js'
+import type { Hash, PublicKey } from '../base/model/index.ts'
 
 export interface Deployment {
   /** All zeros for the original program. */

@@ -7,13 +7,13 @@
  */
 
 import type { Logger } from 'pino'
-import type { ConfigApproval, Ledger, PublicKey } from '../base/model/index.js'
-import { WIRE, wireOf } from '../base/model/wire.js'
-import { abbreviate } from '../base/util/format.js'
-import { NodeError } from '../base/util/node-error.js'
-import type { AgreedChain, Engine, LedgerListener } from '../engine/api/engine.js'
-import type { Network } from '../network/index.js'
-import type { ApprovalSource } from './approvals.js'
+import type { ConfigApproval, Ledger, PublicKey } from '../base/model/index.ts'
+import { WIRE, wireOf } from '../base/model/wire.ts'
+import { abbreviate } from '../base/util/format.ts'
+import { NodeError } from '../base/util/node-error.ts'
+import type { AgreedChain, Engine, LedgerListener } from '../engine/api/engine.ts'
+import type { Network } from '../network/index.ts'
+import type { ApprovalSource } from './approvals.ts'
 
 type WireNetwork = Pick<Network, 'peer' | 'dropOutdated'>
 

@@ -6,17 +6,17 @@
  */
 
 import type { Connection } from '@libp2p/interface'
-import type { PublicKey } from '../base/model/index.js'
-import { isRelayed } from './addresses/addresses.js'
-import { chooseEvicted, groupOf } from './addresses/eviction.js'
-import type { Context } from './context.js'
-import type { Dialer } from './dialing/dialer.js'
-import { remoteOf } from './patches/socket.js'
-import type { HelloDecision } from './peers/hello.js'
-import type { Link, Peer } from './peers/link.js'
-import type { Peers } from './peers/peers.js'
-import { isRestricted, RESTRICTED } from './peers/restriction.js'
-import type { PeerScores } from './scores.js'
+import type { PublicKey } from '../base/model/index.ts'
+import { isRelayed } from './addresses/addresses.ts'
+import { chooseEvicted, groupOf } from './addresses/eviction.ts'
+import type { Context } from './context.ts'
+import type { Dialer } from './dialing/dialer.ts'
+import { remoteOf } from './patches/socket.ts'
+import type { HelloDecision } from './peers/hello.ts'
+import type { Link, Peer } from './peers/link.ts'
+import type { Peers } from './peers/peers.ts'
+import { isRestricted, RESTRICTED } from './peers/restriction.ts'
+import type { PeerScores } from './scores.ts'
 
 export interface AdmissionParts extends Context {
   peers: Peers

@@ -4,14 +4,14 @@
  */
 
 import type { Logger } from 'pino'
-import type { PublicKey } from '../base/model/index.js'
-import { Emitter } from '../base/util/collections/index.js'
-import { openFilesMax } from '../base/util/rates/open-files.js'
-import { DialGate } from './addresses/address-rules.js'
-import { DEFAULT_LIMITS, DEFAULT_REACH, fitToOpenFiles, type NetworkLimits } from './limits.js'
-import { Members } from './members.js'
-import { Tasks } from './tasks.js'
-import type { NetworkEvents, NetworkOptions } from './types.js'
+import type { PublicKey } from '../base/model/index.ts'
+import { Emitter } from '../base/util/collections/index.ts'
+import { openFilesMax } from '../base/util/rates/open-files.ts'
+import { DialGate } from './addresses/address-rules.ts'
+import { DEFAULT_LIMITS, DEFAULT_REACH, fitToOpenFiles, type NetworkLimits } from './limits.ts'
+import { Members } from './members.ts'
+import { Tasks } from './tasks.ts'
+import type { NetworkEvents, NetworkOptions } from './types.ts'
 
 const DEFAULT_OPTIONS = {
   announce: [],

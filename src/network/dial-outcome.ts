@@ -3,7 +3,7 @@
  * messages, so the cause is read from the text.
  */
 
-import { splitFailure } from '../base/net/proxy-tunnel.js'
+import { splitFailure } from '../base/net/proxy-tunnel.ts'
 
 const CAUSES = [
   ['self', /can not dial self|tried to dial self/i],

@@ -6,9 +6,9 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Connection, Libp2p } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import { needsRelay, publicFirst } from './addresses/addresses.js'
-import type { Context } from './context.js'
-import { HandshakeDeadline, raceAbort } from './wire/deadline.js'
+import { needsRelay, publicFirst } from './addresses/addresses.ts'
+import type { Context } from './context.ts'
+import { HandshakeDeadline, raceAbort } from './wire/deadline.ts'
 
 /** libp2p's default priority for a dial is 75. */
 const URGENT = 100

@@ -2,8 +2,8 @@
  * The errors of the network layer: `NetworkError` for its own operations, and `RequestError` for a request to a peer.
  */
 
-import { CodedError } from '../base/util/coded-error.js'
-import { messageOf } from '../base/util/thrown.js'
+import { CodedError } from '../base/util/coded-error.ts'
+import { messageOf } from '../base/util/thrown.ts'
 
 export type NetworkErrorCode =
   | 'port-in-use'

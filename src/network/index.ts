@@ -5,19 +5,19 @@
  * protocols/network.md specifies the behaviour on the wire. Importing this file does not load the transports.
  */
 
-export { PeerTimes } from '../base/util/rates/peer-rates.js'
-export { parseAddress } from './addresses/addresses.js'
-export { groupOf } from './addresses/eviction.js'
-export { toPeerId, toPublicKey } from './addresses/peer-id.js'
-export type { DialOutcome, FailedDial } from './dial-outcome.js'
-export { NetworkError, RequestError } from './errors.js'
-export { DEFAULT_LIMITS } from './limits.js'
-export type { Network } from './network.js'
-export type { NonVotingReason } from './non-voting-reasons.js'
-export { DUPLICATE_KEY_ADVICE } from './peers/duplicate-keys.js'
-export { OLD_RELEASE } from './peers/versions.js'
-export type { RequestOptions } from './requests/client.js'
-export type { RequestHandler } from './requests/server.js'
+export { PeerTimes } from '../base/util/rates/peer-rates.ts'
+export { parseAddress } from './addresses/addresses.ts'
+export { groupOf } from './addresses/eviction.ts'
+export { toPeerId, toPublicKey } from './addresses/peer-id.ts'
+export type { DialOutcome, FailedDial } from './dial-outcome.ts'
+export { NetworkError, RequestError } from './errors.ts'
+export { DEFAULT_LIMITS } from './limits.ts'
+export type { Network } from './network.ts'
+export type { NonVotingReason } from './non-voting-reasons.ts'
+export { DUPLICATE_KEY_ADVICE } from './peers/duplicate-keys.ts'
+export { OLD_RELEASE } from './peers/versions.ts'
+export type { RequestOptions } from './requests/client.ts'
+export type { RequestHandler } from './requests/server.ts'
 export type {
   GossipValidation,
   HelloInfo,
@@ -27,5 +27,5 @@ export type {
   RelayUse,
   SelfDescription,
   Topic
-} from './types.js'
-export { withDeadline } from './wire/deadline.js'
+} from './types.ts'
+export { withDeadline } from './wire/deadline.ts'

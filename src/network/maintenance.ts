@@ -3,9 +3,9 @@
  * also reacts when this machine's IP addresses change.
  */
 
-import { parseConfigured } from './addresses/addresses.js'
-import { LocalAddresses } from './addresses/local-address.js'
-import type { Parts } from './assemble.js'
+import { parseConfigured } from './addresses/addresses.ts'
+import { LocalAddresses } from './addresses/local-address.ts'
+import type { Parts } from './assemble.ts'
 
 const CHECK_INTERVAL_MS = 1000
 

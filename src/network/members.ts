@@ -4,9 +4,9 @@
  * is a multiaddr without its final /p2p part.
  */
 
-import type { PublicKey } from '../base/model/index.js'
-import { SetMap } from '../base/util/collections/index.js'
-import type { LocalNode } from './types.js'
+import type { PublicKey } from '../base/model/index.ts'
+import { SetMap } from '../base/util/collections/index.ts'
+import type { LocalNode } from './types.ts'
 
 /** The validators and the configured peers, by public key. */
 export class Members {

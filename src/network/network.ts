@@ -5,23 +5,23 @@
  */
 
 import { multiaddr } from '@multiformats/multiaddr'
-import type { PublicKey } from '../base/model/index.js'
-import { startActiveClock } from '../base/util/active-clock.js'
-import { messageOf } from '../base/util/thrown.js'
-import { needsRelay, parseAddress, withoutCircuit } from './addresses/addresses.js'
-import { toPeerId, toPublicKey } from './addresses/peer-id.js'
-import { assemble, type Parts } from './assemble.js'
-import { checkPorts } from './create-node.js'
-import { NetworkError } from './errors.js'
-import type { NetworkLimits } from './limits.js'
-import { startMaintenance } from './maintenance.js'
-import { hardenListeners } from './patches/listeners.js'
-import { describePeer } from './peer-rows.js'
-import type { Knock } from './peers/knocks.js'
-import { NO_LONGER_ADMITTED } from './peers/restriction.js'
-import type { RequestOptions } from './requests/client.js'
-import type { HandlerOptions, RequestHandler } from './requests/server.js'
-import type { ScoreRule } from './scores.js'
+import type { PublicKey } from '../base/model/index.ts'
+import { startActiveClock } from '../base/util/active-clock.ts'
+import { messageOf } from '../base/util/thrown.ts'
+import { needsRelay, parseAddress, withoutCircuit } from './addresses/addresses.ts'
+import { toPeerId, toPublicKey } from './addresses/peer-id.ts'
+import { assemble, type Parts } from './assemble.ts'
+import { checkPorts } from './create-node.ts'
+import { NetworkError } from './errors.ts'
+import type { NetworkLimits } from './limits.ts'
+import { startMaintenance } from './maintenance.ts'
+import { hardenListeners } from './patches/listeners.ts'
+import { describePeer } from './peer-rows.ts'
+import type { Knock } from './peers/knocks.ts'
+import { NO_LONGER_ADMITTED } from './peers/restriction.ts'
+import type { RequestOptions } from './requests/client.ts'
+import type { HandlerOptions, RequestHandler } from './requests/server.ts'
+import type { ScoreRule } from './scores.ts'
 import type {
   GossipHandler,
   NetworkEvents,
@@ -32,7 +32,7 @@ import type {
   ReachabilityInfo,
   RelayUse,
   Topic
-} from './types.js'
+} from './types.ts'
 
 const DEFAULT_BAN_MS = 24 * 3600 * 1000
 const MAX_REASON = 200

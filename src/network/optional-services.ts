@@ -5,13 +5,13 @@
 import { compileFunction, constants } from 'node:vm'
 import type { PeerDiscovery } from '@libp2p/interface'
 import { type MulticastDNSComponents, mdns } from '@libp2p/mdns'
-import { errorCodeOf, messageOf } from '../base/util/thrown.js'
-import { isLoopback } from './addresses/addresses.js'
-import { toPublicKey } from './addresses/peer-id.js'
-import type { Context } from './context.js'
-import { NetworkError } from './errors.js'
-import { skipFailedUpdates } from './patches/interfaces.js'
-import { provideWithResolvers } from './patches/with-resolvers.js'
+import { errorCodeOf, messageOf } from '../base/util/thrown.ts'
+import { isLoopback } from './addresses/addresses.ts'
+import { toPublicKey } from './addresses/peer-id.ts'
+import type { Context } from './context.ts'
+import { NetworkError } from './errors.ts'
+import { skipFailedUpdates } from './patches/interfaces.ts'
+import { provideWithResolvers } from './patches/with-resolvers.ts'
 
 /**
  * Finds nodes of this network by mDNS. libp2p's own discovery event is no use, as it fires for every stranger that

@@ -3,14 +3,14 @@
  * book. `hp-p2p peers` shows it, and other parts of the node read it through `Network.peer`.
  */
 
-import type { PublicKey } from '../base/model/index.js'
-import { relayKeyOf, transportName } from './addresses/addresses.js'
-import { toPeerId } from './addresses/peer-id.js'
-import type { Parts } from './assemble.js'
-import type { Dialer } from './dialing/dialer.js'
-import type { Peer } from './peers/link.js'
-import { newestOf } from './peers/versions.js'
-import type { PeerInfo } from './types.js'
+import type { PublicKey } from '../base/model/index.ts'
+import { relayKeyOf, transportName } from './addresses/addresses.ts'
+import { toPeerId } from './addresses/peer-id.ts'
+import type { Parts } from './assemble.ts'
+import type { Dialer } from './dialing/dialer.ts'
+import type { Peer } from './peers/link.ts'
+import { newestOf } from './peers/versions.ts'
+import type { PeerInfo } from './types.ts'
 
 function describeConnection(peer: Peer) {
   const { connection, minLatencyMs } = peer.primary

@@ -3,9 +3,9 @@
  * the peer for a while. The operator's bans are held here too; peers/ban-store.ts persists those.
  */
 
-import type { PublicKey } from '../base/model/index.js'
-import { BoundedMap } from '../base/util/collections/index.js'
-import type { NetworkLimits } from './limits.js'
+import type { PublicKey } from '../base/model/index.ts'
+import { BoundedMap } from '../base/util/collections/index.ts'
+import type { NetworkLimits } from './limits.ts'
 
 /** The penalty for each offence. A peer at or below `limits.banBelowScore` (-100) is disconnected and banned for a while. */
 export const PENALTIES = {

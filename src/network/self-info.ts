@@ -4,17 +4,17 @@
  */
 
 import { randomBytes } from 'node:crypto'
-import { isRelayed, withPeerId } from './addresses/addresses.js'
-import { toPeerId } from './addresses/peer-id.js'
-import type { Context } from './context.js'
-import type { Liveness } from './dialing/liveness.js'
-import type { Endpoint } from './endpoint.js'
-import type { NatStatus } from './reach/nat-status.js'
-import type { PortMapper } from './reach/port-mapping.js'
-import type { Reachability } from './reach/reachability.js'
-import type { RelayReport } from './reach/relay-report.js'
-import type { Relays } from './reach/relays.js'
-import type { HelloInfo, PeerStatus, ReachabilityInfo } from './types.js'
+import { isRelayed, withPeerId } from './addresses/addresses.ts'
+import { toPeerId } from './addresses/peer-id.ts'
+import type { Context } from './context.ts'
+import type { Liveness } from './dialing/liveness.ts'
+import type { Endpoint } from './endpoint.ts'
+import type { NatStatus } from './reach/nat-status.ts'
+import type { PortMapper } from './reach/port-mapping.ts'
+import type { Reachability } from './reach/reachability.ts'
+import type { RelayReport } from './reach/relay-report.ts'
+import type { Relays } from './reach/relays.ts'
+import type { HelloInfo, PeerStatus, ReachabilityInfo } from './types.ts'
 
 const MAX_OWN_ADDRESSES = 16
 /**

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino'
-import { NetworkError } from './errors.js'
-import { createStopper } from './wire/deadline.js'
+import { NetworkError } from './errors.ts'
+import { createStopper } from './wire/deadline.ts'
 
 /**
  * Tracks the network layer's background promises and timers, so that `stop` can abort them all with one signal and wait

@@ -5,12 +5,12 @@
  */
 
 import type { Logger } from 'pino'
-import type { KeyPair } from '../base/crypto/index.js'
-import type { Hash, PublicKey } from '../base/model/index.js'
-import type { PeerFacts } from '../base/model/peer.js'
-import type { FailedDial } from './dial-outcome.js'
-import type { NetworkLimits } from './limits.js'
-import type { NonVotingReason } from './non-voting-reasons.js'
+import type { KeyPair } from '../base/crypto/index.ts'
+import type { Hash, PublicKey } from '../base/model/index.ts'
+import type { PeerFacts } from '../base/model/peer.ts'
+import type { FailedDial } from './dial-outcome.ts'
+import type { NetworkLimits } from './limits.ts'
+import type { NonVotingReason } from './non-voting-reasons.ts'
 
 export type Role = 'validator' | 'observer'
 

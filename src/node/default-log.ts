@@ -1,7 +1,7 @@
 import { Console } from 'node:console'
 import { type Logger, pino } from 'pino'
-import { printableJson } from '../base/util/printable-json.js'
-import type { LogLevel } from '../config/index.js'
+import { printableJson } from '../base/util/printable-json.ts'
+import type { LogLevel } from '../config/index.ts'
 
 /**
  * The logger of a node that is started without one: JSON lines on standard output. Log lines quote peers and contracts,

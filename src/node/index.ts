@@ -5,13 +5,13 @@
  */
 
 import type { Logger } from 'pino'
-import type { ConsensusConfig, Hash, PublicKey } from '../base/model/index.js'
-import type { WebhookStart } from '../base/model/webhook.js'
-import { acquireNodeLock } from '../base/system/directory-lock.js'
-import { keepWakingThreadPool } from '../base/system/wake-thread-pool.js'
-import type { StrayErrors } from '../base/util/stray-errors.js'
-import type { NodeConfig } from '../config/index.js'
-import { openLedgerStore } from '../engine/replication/stopped.js'
+import type { ConsensusConfig, Hash, PublicKey } from '../base/model/index.ts'
+import type { WebhookStart } from '../base/model/webhook.ts'
+import { acquireNodeLock } from '../base/system/directory-lock.ts'
+import { keepWakingThreadPool } from '../base/system/wake-thread-pool.ts'
+import type { StrayErrors } from '../base/util/stray-errors.ts'
+import type { NodeConfig } from '../config/index.ts'
+import { openLedgerStore } from '../engine/replication/stopped.ts'
 import {
   type AdminSource,
   type LedgerRef,
@@ -20,11 +20,11 @@ import {
   rethrowAsAdminError,
   type StateRootView,
   type SyncState
-} from '../operator/admin-api/index.js'
-import type { RequestSearch, RequestsFound } from '../operator/admin-api/request-list.js'
-import { listLedgers, searchLedgers, showLedger } from '../operator/ledger-reads.js'
-import { searchRequests } from '../operator/requests/search.js'
-import { findStateRoot } from '../operator/state-diff.js'
+} from '../operator/admin-api/index.ts'
+import type { RequestSearch, RequestsFound } from '../operator/admin-api/request-list.ts'
+import { listLedgers, searchLedgers, showLedger } from '../operator/ledger-reads.ts'
+import { searchRequests } from '../operator/requests/search.ts'
+import { findStateRoot } from '../operator/state-diff.ts'
 import {
   fullNetworkIdOf,
   type LedgerStore,
@@ -32,17 +32,17 @@ import {
   type LedgerView,
   type VerifyReport,
   verifyKept
-} from '../storage/ledger/index.js'
-import type { SyncProgress } from '../storage/state/index.js'
-import { readDeliveredSeq } from '../users/webhooks/service/stored-progress.js'
-import { createDefaultLog } from './default-log.js'
-import { type HotPocketNode, openNode } from './node.js'
-import { NATIVE_PLATFORM } from './platform.js'
+} from '../storage/ledger/index.ts'
+import type { SyncProgress } from '../storage/state/index.ts'
+import { readDeliveredSeq } from '../users/webhooks/service/stored-progress.ts'
+import { createDefaultLog } from './default-log.ts'
+import { type HotPocketNode, openNode } from './node.ts'
+import { NATIVE_PLATFORM } from './platform.ts'
 
-export { NodeError } from '../base/util/node-error.js'
-export { forgetVotes } from '../engine/replication/stopped.js'
-export { type Joined, type JoinOptions, prepareJoin } from '../governance/join/prepare.js'
-export { acceptRecoveries, type RecoveryReport, recover } from '../operator/offline/recover.js'
+export { NodeError } from '../base/util/node-error.ts'
+export { forgetVotes } from '../engine/replication/stopped.ts'
+export { type Joined, type JoinOptions, prepareJoin } from '../governance/join/prepare.ts'
+export { acceptRecoveries, type RecoveryReport, recover } from '../operator/offline/recover.ts'
 
 export interface StartOptions {
   dir: string

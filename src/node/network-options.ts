@@ -3,13 +3,13 @@
  * asks the node what to tell peers about itself and which peers to admit.
  */
 
-import { configuredHosts } from '../base/net/proxy-tunnel.js'
-import { VERSION } from '../base/util/package.js'
-import { contractPaths } from '../config/index.js'
-import type { OpenedDisk } from '../engine/replication/open.js'
-import { invitationOf } from '../governance/join/join-services.js'
-import type { Membership } from '../governance/open.js'
-import type { NetworkOptions } from '../network/index.js'
+import { configuredHosts } from '../base/net/proxy-tunnel.ts'
+import { VERSION } from '../base/util/package.ts'
+import { contractPaths } from '../config/index.ts'
+import type { OpenedDisk } from '../engine/replication/open.ts'
+import { invitationOf } from '../governance/join/join-services.ts'
+import type { Membership } from '../governance/open.ts'
+import type { NetworkOptions } from '../network/index.ts'
 
 export function networkOptions({ stores, forPeers }: OpenedDisk, { wire, guests }: Membership): NetworkOptions {
   const { config, networkId, genesis, ledgers, chain, log } = stores

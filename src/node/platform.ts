@@ -1,11 +1,11 @@
 /** How a node reaches beyond its process. The simulator passes a platform of its own to `openNode`. */
 
-import { acquireNodeLock } from '../base/system/directory-lock.js'
-import { ENGINE_PLATFORM } from '../engine/replication/open.js'
-import { openNetwork } from '../network/network.js'
-import { createAdminServer } from '../operator/admin-api/index.js'
-import type { UserServerOptions } from '../users/server/types.js'
-import { UserServer } from '../users/server/user-server.js'
+import { acquireNodeLock } from '../base/system/directory-lock.ts'
+import { ENGINE_PLATFORM } from '../engine/replication/open.ts'
+import { openNetwork } from '../network/network.ts'
+import { createAdminServer } from '../operator/admin-api/index.ts'
+import type { UserServerOptions } from '../users/server/types.ts'
+import { UserServer } from '../users/server/user-server.ts'
 
 export const NATIVE_PLATFORM = {
   ...ENGINE_PLATFORM,

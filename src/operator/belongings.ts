@@ -1,11 +1,11 @@
 /** Names what only a validator's own directory has, and what its replacement therefore does not get from the network. */
 
-import type { PublicKey } from '../base/model/index.js'
-import { messageOf } from '../base/util/thrown.js'
-import { listSome, PrivateFiles } from './backup/private-files.js'
-import { readBackupStatus } from './backup/record.js'
-import { describeLostGuests } from './guests.js'
-import type { NodeView } from './node-view.js'
+import type { PublicKey } from '../base/model/index.ts'
+import { messageOf } from '../base/util/thrown.ts'
+import { listSome, PrivateFiles } from './backup/private-files.ts'
+import { readBackupStatus } from './backup/record.ts'
+import { describeLostGuests } from './guests.ts'
+import type { NodeView } from './node-view.ts'
 
 /** Of another validator, a node knows only the guests. */
 export async function describeBelongings(node: NodeView, key: PublicKey): Promise<string[]> {

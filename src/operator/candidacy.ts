@@ -5,11 +5,11 @@
  * The loop ends when the node is a validator or the invitation has expired.
  */
 
-import type { PublicKey } from '../base/model/index.js'
-import { pause } from '../base/util/pause.js'
-import { USUAL_BACKLOG } from '../engine/api/status.js'
-import { loadClaim, renewExpiry, saveClaim, sendClaim } from '../governance/join/claims.js'
-import type { NodeView } from './node-view.js'
+import type { PublicKey } from '../base/model/index.ts'
+import { pause } from '../base/util/pause.ts'
+import { USUAL_BACKLOG } from '../engine/api/status.ts'
+import { loadClaim, renewExpiry, saveClaim, sendClaim } from '../governance/join/claims.ts'
+import type { NodeView } from './node-view.ts'
 
 const INTERVAL_MS = 1000
 

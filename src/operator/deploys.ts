@@ -6,11 +6,11 @@
 
 import { access } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { Hash } from '../base/model/index.js'
-import { BEING_UPGRADED, isBeingUpgraded, wireOf } from '../base/model/wire.js'
-import { NodeError } from '../base/util/node-error.js'
-import { shellWord } from '../base/util/shell-word.js'
-import { errorCodeOf, messageOf } from '../base/util/thrown.js'
+import type { Hash } from '../base/model/index.ts'
+import { BEING_UPGRADED, isBeingUpgraded, wireOf } from '../base/model/wire.ts'
+import { NodeError } from '../base/util/node-error.ts'
+import { shellWord } from '../base/util/shell-word.ts'
+import { errorCodeOf, messageOf } from '../base/util/thrown.ts'
 import {
   contractPaths,
   describeGrantCost,
@@ -18,18 +18,18 @@ import {
   findUnmetNeeds,
   formatNeeds,
   grantsOf
-} from '../config/index.js'
-import { ORIGINAL_PROGRAM } from '../consensus/approvals.js'
-import { resolveBinary } from '../contract/binary.js'
-import { CONTRACT_PATH } from '../contract/process/command.js'
-import { readDeployments, traceRollbacks } from '../governance/deploy/history.js'
-import { checkStoredProgram } from '../governance/deploy/outdated.js'
-import { checkBudget } from '../governance/programs/budget.js'
-import { findDeployedBinary } from '../governance/programs/command.js'
-import { checkReplaceable } from '../governance/programs/folders.js'
-import { commandOf, readManifest } from '../governance/programs/published.js'
-import { AdminError, type DeploymentsView, type ProgramView } from './admin-api/index.js'
-import type { NodeView } from './node-view.js'
+} from '../config/index.ts'
+import { ORIGINAL_PROGRAM } from '../consensus/approvals.ts'
+import { resolveBinary } from '../contract/binary.ts'
+import { CONTRACT_PATH } from '../contract/process/command.ts'
+import { readDeployments, traceRollbacks } from '../governance/deploy/history.ts'
+import { checkStoredProgram } from '../governance/deploy/outdated.ts'
+import { checkBudget } from '../governance/programs/budget.ts'
+import { findDeployedBinary } from '../governance/programs/command.ts'
+import { checkReplaceable } from '../governance/programs/folders.ts'
+import { commandOf, readManifest } from '../governance/programs/published.ts'
+import { AdminError, type DeploymentsView, type ProgramView } from './admin-api/index.ts'
+import type { NodeView } from './node-view.ts'
 
 const SELF_UPGRADING =
   'a hotpocket contract is part of the agreed state and replaces itself: send it the new version as an input, and let it write the files, and bin_path in patch.cfg'

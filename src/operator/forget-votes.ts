@@ -4,13 +4,13 @@
  * node. A running one checks it against the nodes that it knows.
  */
 
-import { formatCount } from '../base/util/format.js'
-import { explainAbstention } from '../consensus/abstention.js'
-import type { PeerInfo } from '../network/index.js'
-import { AdminError } from './admin-api/index.js'
-import type { VotesOutcome } from './admin-api/votes.js'
-import { LOST_VOTES } from './diagnosis/absentees.js'
-import type { NodeView } from './node-view.js'
+import { formatCount } from '../base/util/format.ts'
+import { explainAbstention } from '../consensus/abstention.ts'
+import type { PeerInfo } from '../network/index.ts'
+import { AdminError } from './admin-api/index.ts'
+import type { VotesOutcome } from './admin-api/votes.ts'
+import { LOST_VOTES } from './diagnosis/absentees.ts'
+import type { NodeView } from './node-view.ts'
 
 type View = Pick<NodeView, 'chain' | 'engine' | 'ledgers' | 'network' | 'publicKey' | 'startedAtMs'>
 

@@ -6,10 +6,10 @@
  * force. The delay is bounded: a node that never gets ready is left behind, and later needs the larger quorum.
  */
 
-import type { ConfigApproval, PublicKey } from '../base/model/index.js'
-import { abbreviate } from '../base/util/format.js'
-import { isReadyToVote } from './quorum-guard.js'
-import type { TopologyView } from './resilience/topology.js'
+import type { ConfigApproval, PublicKey } from '../base/model/index.ts'
+import { abbreviate } from '../base/util/format.ts'
+import { isReadyToVote } from './quorum-guard.ts'
+import type { TopologyView } from './resilience/topology.ts'
 
 /** A ready node waits this long for the others, or as long as it took itself, because they copy the same state. */
 export const GATHER_MS = 30_000

@@ -3,12 +3,12 @@
  * because a validator, its host, vouches for it. governance/guests.ts distributes the lists.
  */
 
-import { checkKey } from '../base/crypto/index.js'
-import type { PublicKey } from '../base/model/index.js'
-import { OBSERVERS_MAX } from '../governance/join/guest-lists.js'
-import { CLOSING_ADVICE } from '../governance/programs/exposure.js'
-import { AdminError, type GuestRow } from './admin-api/index.js'
-import type { NodeView } from './node-view.js'
+import { checkKey } from '../base/crypto/index.ts'
+import type { PublicKey } from '../base/model/index.ts'
+import { OBSERVERS_MAX } from '../governance/join/guest-lists.ts'
+import { CLOSING_ADVICE } from '../governance/programs/exposure.ts'
+import { AdminError, type GuestRow } from './admin-api/index.ts'
+import type { NodeView } from './node-view.ts'
 
 export function viewGuests({ guests, invitations, network, publicKey }: NodeView): GuestRow[] {
   const connected = new Set(network.connected())

@@ -3,24 +3,24 @@
  * administrative operations. node.ts calls `serveOperator` once the node's components are built.
  */
 
-import type { NodeLock } from '../base/system/directory-lock.js'
-import type { Users } from '../users/open.js'
-import type { CutOff } from '../users/reads/types.js'
-import type { AdminSource, createAdminServer } from './admin-api/index.js'
-import { seekAdmission } from './candidacy.js'
-import { toConditions, toSentence } from './diagnosis/check.js'
-import { TimeWatch } from './diagnosis/clock.js'
-import { CutOffWatch } from './diagnosis/cut-off.js'
-import { cacheForUsers } from './diagnosis/for-users.js'
-import { examineRisks } from './diagnosis/risks.js'
-import { examineSavedKeys } from './diagnosis/saved-keys.js'
-import { logStart } from './diagnosis/setup-warnings.js'
-import { StandstillWatch } from './diagnosis/standstill.js'
-import { Gathering } from './gathering.js'
-import type { Monitoring } from './monitoring/index.js'
-import type { NodeView } from './node-view.js'
-import { checkProposalSafety } from './quorum-guard.js'
-import { createAdminSource } from './status.js'
+import type { NodeLock } from '../base/system/directory-lock.ts'
+import type { Users } from '../users/open.ts'
+import type { CutOff } from '../users/reads/types.ts'
+import type { AdminSource, createAdminServer } from './admin-api/index.ts'
+import { seekAdmission } from './candidacy.ts'
+import { toConditions, toSentence } from './diagnosis/check.ts'
+import { TimeWatch } from './diagnosis/clock.ts'
+import { CutOffWatch } from './diagnosis/cut-off.ts'
+import { cacheForUsers } from './diagnosis/for-users.ts'
+import { examineRisks } from './diagnosis/risks.ts'
+import { examineSavedKeys } from './diagnosis/saved-keys.ts'
+import { logStart } from './diagnosis/setup-warnings.ts'
+import { StandstillWatch } from './diagnosis/standstill.ts'
+import { Gathering } from './gathering.ts'
+import type { Monitoring } from './monitoring/index.ts'
+import type { NodeView } from './node-view.ts'
+import { checkProposalSafety } from './quorum-guard.ts'
+import { createAdminSource } from './status.ts'
 
 const WATCH_MS = 1000
 const RISKS_MS = 60_000
@@ -61,7 +61,7 @@ export async function serveOperator(
   // A node without `adminport` neither loads nor runs any monitoring until its operator asks for the console.
   let monitoring: Promise<Monitoring> | undefined
   const monitor = (): Promise<Monitoring> => {
-    monitoring ??= import('./monitoring/index.js').then((loaded) => loaded.Monitoring.start(node, source))
+    monitoring ??= import('./monitoring/index.ts').then((loaded) => loaded.Monitoring.start(node, source))
     return monitoring
   }
   const source = createAdminSource(node, async (port) => (await monitor()).createLink(port))

@@ -1,16 +1,16 @@
 /** What an operator does with integrations. A running node and a command on a stopped one both use this. */
 import type { Logger } from 'pino'
-import type { PublicKey } from '../base/model/index.js'
-import { formatCount } from '../base/util/format.js'
-import { IntegrationError, parseRecords } from '../users/integrations/records.js'
-import { isRemovedKey } from '../users/integrations/removed-key.js'
-import type { IntegrationStore, Issued } from '../users/integrations/store.js'
-import type { Integration } from '../users/integrations/types.js'
-import { targetOf } from '../users/webhooks/receiver.js'
-import type { Webhooks } from '../users/webhooks/service/webhooks.js'
-import { mayDrop } from '../users/webhooks/waiting.js'
-import { AdminError } from './admin-api/errors.js'
-import type { EditedIntegration, IntegrationOperations, IntegrationRow } from './admin-api/integrations.js'
+import type { PublicKey } from '../base/model/index.ts'
+import { formatCount } from '../base/util/format.ts'
+import { IntegrationError, parseRecords } from '../users/integrations/records.ts'
+import { isRemovedKey } from '../users/integrations/removed-key.ts'
+import type { IntegrationStore, Issued } from '../users/integrations/store.ts'
+import type { Integration } from '../users/integrations/types.ts'
+import { targetOf } from '../users/webhooks/receiver.ts'
+import type { Webhooks } from '../users/webhooks/service/webhooks.ts'
+import { mayDrop } from '../users/webhooks/waiting.ts'
+import { AdminError } from './admin-api/errors.ts'
+import type { EditedIntegration, IntegrationOperations, IntegrationRow } from './admin-api/integrations.ts'
 
 export interface IntegrationHost {
   /** The node's last ledger, before which no new webhook begins. */

@@ -7,12 +7,12 @@
  * validator's may have all that its node awaits, and a remaining validator's counts only once it is imported.
  */
 
-import type { PublicKey } from '../base/model/index.js'
-import { abbreviate } from '../base/util/format.js'
-import { fetchHoldings, type Holdings, holds } from '../engine/peers/holdings.js'
-import { KEPT_MIN, type KeptRange, subtractRanges } from '../storage/ledger/index.js'
-import { LAST_COPY, STILL_FETCHING } from './admin-api/history-words.js'
-import type { NodeView } from './node-view.js'
+import type { PublicKey } from '../base/model/index.ts'
+import { abbreviate } from '../base/util/format.ts'
+import { fetchHoldings, type Holdings, holds } from '../engine/peers/holdings.ts'
+import { KEPT_MIN, type KeptRange, subtractRanges } from '../storage/ledger/index.ts'
+import { LAST_COPY, STILL_FETCHING } from './admin-api/history-words.ts'
+import type { NodeView } from './node-view.ts'
 
 /** Nodes with the same `history` prune at different moments, so their oldest ledgers differ by fewer than this. */
 const PRUNING_SLACK = KEPT_MIN

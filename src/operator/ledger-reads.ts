@@ -1,8 +1,8 @@
 /** Reads stored ledgers for the admin API and for programs that embed a node, and explains why a ledger is missing. */
 
-import { isFrame, splitFrames } from '../base/codec/frames.js'
-import { workOf } from '../base/model/retry.js'
-import { describeSpan } from '../base/util/duration.js'
+import { isFrame, splitFrames } from '../base/codec/frames.ts'
+import { workOf } from '../base/model/retry.ts'
+import { describeSpan } from '../base/util/duration.ts'
 import {
   describeRanges,
   type LedgerSummary,
@@ -13,8 +13,8 @@ import {
   summary,
   view,
   visitBusy
-} from '../storage/ledger/index.js'
-import { AdminError, DEFAULT_LEDGERS, type LedgerRef, type LedgerSearch, type LedgersFound } from './admin-api/index.js'
+} from '../storage/ledger/index.ts'
+import { AdminError, DEFAULT_LEDGERS, type LedgerRef, type LedgerSearch, type LedgersFound } from './admin-api/index.ts'
 
 /** One search reads no more than this, so that its caller can give up, and a long history cannot occupy the node. */
 const SEARCHED = { bytes: 32 * 1024 * 1024, ms: 5000 }

@@ -5,15 +5,15 @@
  * would halt the network, unless the operator forces them.
  */
 
-import { CodecError, configHashOf, LIMITS } from '../base/codec/index.js'
-import { checkKey } from '../base/crypto/index.js'
-import { targetOfApproval } from '../base/model/approval-target.js'
-import type { ConfigApproval, PublicKey } from '../base/model/index.js'
-import { isQuiet } from '../base/model/pace.js'
-import { isFulfilled } from '../consensus/approvals.js'
-import { quorumOf } from '../consensus/quorum.js'
-import { InvitationRefused } from '../governance/invitations.js'
-import { OBSERVERS_MAX } from '../governance/join/guest-lists.js'
+import { CodecError, configHashOf, LIMITS } from '../base/codec/index.ts'
+import { checkKey } from '../base/crypto/index.ts'
+import { targetOfApproval } from '../base/model/approval-target.ts'
+import type { ConfigApproval, PublicKey } from '../base/model/index.ts'
+import { isQuiet } from '../base/model/pace.ts'
+import { isFulfilled } from '../consensus/approvals.ts'
+import { quorumOf } from '../consensus/quorum.ts'
+import { InvitationRefused } from '../governance/invitations.ts'
+import { OBSERVERS_MAX } from '../governance/join/guest-lists.ts'
 import {
   type AdditionRequest,
   AdminError,
@@ -24,13 +24,13 @@ import {
   type PendingChangeView,
   type UnlRow,
   type UnlView
-} from './admin-api/index.js'
-import { checkExecTimeout, prepareApproval } from './deploys.js'
-import { describeLostGuests } from './guests.js'
-import { judgeLastCopies } from './last-copy.js'
-import { type NodeView, quorumNeeded, quorumStatus } from './node-view.js'
-import { checkApprovalSafety, checkProposalSafety, describeUnknownPaths } from './quorum-guard.js'
-import { reachesQuorum } from './resilience/topology.js'
+} from './admin-api/index.ts'
+import { checkExecTimeout, prepareApproval } from './deploys.ts'
+import { describeLostGuests } from './guests.ts'
+import { judgeLastCopies } from './last-copy.ts'
+import { type NodeView, quorumNeeded, quorumStatus } from './node-view.ts'
+import { checkApprovalSafety, checkProposalSafety, describeUnknownPaths } from './quorum-guard.ts'
+import { reachesQuorum } from './resilience/topology.ts'
 
 const NEEDS_ALL =
   'the quorum would need every validator: while any one is down, no ledger closes and nothing can be changed'

@@ -3,15 +3,15 @@
  * folder need not import the composition root. A few queries about the quorum that several files share are here too.
  */
 
-import type { PublicKey } from '../base/model/index.js'
-import type { StrayErrors } from '../base/util/stray-errors.js'
-import { quorumOf } from '../consensus/quorum.js'
-import type { Engine, NodeContext } from '../engine/api/engine.js'
-import type { Governance } from '../governance/open.js'
-import type { IntegrationStore } from '../users/integrations/store.js'
-import type { Users } from '../users/open.js'
-import type { QuorumStatus } from './admin-api/index.js'
-import type { Lateness } from './diagnosis/lateness.js'
+import type { PublicKey } from '../base/model/index.ts'
+import type { StrayErrors } from '../base/util/stray-errors.ts'
+import { quorumOf } from '../consensus/quorum.ts'
+import type { Engine, NodeContext } from '../engine/api/engine.ts'
+import type { Governance } from '../governance/open.ts'
+import type { IntegrationStore } from '../users/integrations/store.ts'
+import type { Users } from '../users/open.ts'
+import type { QuorumStatus } from './admin-api/index.ts'
+import type { Lateness } from './diagnosis/lateness.ts'
 
 /** The parts of a running node that operators see. */
 export interface NodeView extends NodeContext, Governance, Pick<Users, 'gateway' | 'reads' | 'webhooks'> {

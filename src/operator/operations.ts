@@ -4,13 +4,13 @@
  */
 
 import { peerIdFromString } from '@libp2p/peer-id'
-import type { PublicKey } from '../base/model/index.js'
-import { APPROVAL_DIGITS_MIN } from '../base/model/node-name.js'
-import { ReserveError } from '../base/system/disk-reserve.js'
-import { errorCodeOf, orElse } from '../base/util/thrown.js'
-import { peerToMultiaddr } from '../config/index.js'
-import { isProgramWhole } from '../governance/deploy/store.js'
-import { NetworkError, toPublicKey } from '../network/index.js'
+import type { PublicKey } from '../base/model/index.ts'
+import { APPROVAL_DIGITS_MIN } from '../base/model/node-name.ts'
+import { ReserveError } from '../base/system/disk-reserve.ts'
+import { errorCodeOf, orElse } from '../base/util/thrown.ts'
+import { peerToMultiaddr } from '../config/index.ts'
+import { isProgramWhole } from '../governance/deploy/store.ts'
+import { NetworkError, toPublicKey } from '../network/index.ts'
 import {
   AdminError,
   type AdminOperations,
@@ -20,19 +20,19 @@ import {
   type ExportRequest,
   type ExportView,
   type PingResult
-} from './admin-api/index.js'
-import type { ArchiveTarget } from './backup/archive.js'
-import { ArchiveError, backUp, exportLedgers as exportChain } from './backup/index.js'
-import { listAbsentFiles } from './backup/needed-programs.js'
-import { describeBelongings } from './belongings.js'
-import { describeProgram, viewDeployments } from './deploys.js'
-import { forgetVotes } from './forget-votes.js'
-import { admitGuest, expelGuest, viewGuests } from './guests.js'
-import { judgeLastCopies } from './last-copy.js'
-import { addValidators, approve, approveInvitation } from './membership.js'
-import type { NodeView } from './node-view.js'
-import { compareStates } from './state-diff.js'
-import { exportState } from './state-export.js'
+} from './admin-api/index.ts'
+import type { ArchiveTarget } from './backup/archive.ts'
+import { ArchiveError, backUp, exportLedgers as exportChain } from './backup/index.ts'
+import { listAbsentFiles } from './backup/needed-programs.ts'
+import { describeBelongings } from './belongings.ts'
+import { describeProgram, viewDeployments } from './deploys.ts'
+import { forgetVotes } from './forget-votes.ts'
+import { admitGuest, expelGuest, viewGuests } from './guests.ts'
+import { judgeLastCopies } from './last-copy.ts'
+import { addValidators, approve, approveInvitation } from './membership.ts'
+import type { NodeView } from './node-view.ts'
+import { compareStates } from './state-diff.ts'
+import { exportState } from './state-export.ts'
 
 const DAY_S = 24 * 3600
 /** A healthy network commits an answered write within a second. */

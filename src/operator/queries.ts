@@ -9,11 +9,11 @@
 
 import { dirname } from 'node:path'
 import { PassThrough, type Readable } from 'node:stream'
-import { messageOf } from '../base/util/thrown.js'
-import type { ContractReads } from '../users/reads/service/contract-reads.js'
-import { AdminError } from './admin-api/index.js'
-import { QUERY_SECONDS, type QueryRequest } from './admin-api/query.js'
-import { describeOverdue, endAnswer, runProcess } from './query-process.js'
+import { messageOf } from '../base/util/thrown.ts'
+import type { ContractReads } from '../users/reads/service/contract-reads.ts'
+import { AdminError } from './admin-api/index.ts'
+import { QUERY_SECONDS, type QueryRequest } from './admin-api/query.ts'
+import { describeOverdue, endAnswer, runProcess } from './query-process.ts'
 
 /** Each running query may cost one more copy of the state. */
 const RUNNING_MAX = 2

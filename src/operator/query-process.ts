@@ -4,10 +4,10 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
-import { PACKAGE_DIR } from '../base/util/package.js'
-import { messageOf } from '../base/util/thrown.js'
-import { type QueryEnd, type QueryReader, readQueryAnswer } from './admin-api/query.js'
-import type { QueryJob } from './query/main.js'
+import { PACKAGE_DIR } from '../base/util/package.ts'
+import { messageOf } from '../base/util/thrown.ts'
+import { type QueryEnd, type QueryReader, readQueryAnswer } from './admin-api/query.ts'
+import type { QueryJob } from './query/main.ts'
 
 /** scripts/bundle.mjs builds it. */
 const PROGRAM = join(PACKAGE_DIR, 'dist', 'program', 'query', 'main.mjs')

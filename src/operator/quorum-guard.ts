@@ -8,15 +8,15 @@
  * resilience/judge.ts whether they would hear each other: a removed validator may have been their only relay.
  */
 
-import type { ConfigApproval, ConsensusConfig, PublicKey } from '../base/model/index.js'
-import { abbreviate } from '../base/util/format.js'
-import { applyApprovals, isFulfilled } from '../consensus/approvals.js'
-import { quorumOf } from '../consensus/quorum.js'
-import { SECOND_RELAY } from './admin-api/resilience-words.js'
-import { describeObstacle } from './diagnosis/absentees.js'
-import { type Obstacle, type UnlSize, Voters } from './diagnosis/voters.js'
-import { judgeChange, listRelays, type NetworkMap } from './resilience/judge.js'
-import { mapTopology, type TopologyView } from './resilience/topology.js'
+import type { ConfigApproval, ConsensusConfig, PublicKey } from '../base/model/index.ts'
+import { abbreviate } from '../base/util/format.ts'
+import { applyApprovals, isFulfilled } from '../consensus/approvals.ts'
+import { quorumOf } from '../consensus/quorum.ts'
+import { SECOND_RELAY } from './admin-api/resilience-words.ts'
+import { describeObstacle } from './diagnosis/absentees.ts'
+import { type Obstacle, type UnlSize, Voters } from './diagnosis/voters.ts'
+import { judgeChange, listRelays, type NetworkMap } from './resilience/judge.ts'
+import { mapTopology, type TopologyView } from './resilience/topology.ts'
 
 type Unl = Pick<ConsensusConfig, 'unl' | 'threshold'>
 

@@ -3,13 +3,13 @@
  * that differ. Operators use it to find out where a contract is not deterministic.
  */
 
-import type { Hash, PublicKey } from '../base/model/index.js'
-import { contractPaths } from '../config/index.js'
-import { RequestError, withDeadline } from '../network/index.js'
-import type { SharedLedgers } from '../storage/ledger/index.js'
-import { type DirNode, hashState, StateError } from '../storage/state/index.js'
-import { AdminError, type StateDiffView, type StateRootView } from './admin-api/index.js'
-import type { NodeView } from './node-view.js'
+import type { Hash, PublicKey } from '../base/model/index.ts'
+import { contractPaths } from '../config/index.ts'
+import { RequestError, withDeadline } from '../network/index.ts'
+import type { SharedLedgers } from '../storage/ledger/index.ts'
+import { type DirNode, hashState, StateError } from '../storage/state/index.ts'
+import { AdminError, type StateDiffView, type StateRootView } from './admin-api/index.ts'
+import type { NodeView } from './node-view.ts'
 
 /** This many of the newest ledgers are searched for a root. */
 const LEDGERS_SEARCHED = 10_000

@@ -7,12 +7,12 @@
  */
 
 import * as v from 'valibot'
-import type { Hash } from '../base/model/index.js'
-import { tryParseJson } from '../base/util/json.js'
-import { messageOf } from '../base/util/thrown.js'
-import { BLOCK_BYTES, type DirNode, type PinnedState, type SharedState, TreeWriter } from '../storage/state/index.js'
-import { AdminError } from './admin-api/errors.js'
-import { QueryError, splitLines } from './admin-api/query.js'
+import type { Hash } from '../base/model/index.ts'
+import { tryParseJson } from '../base/util/json.ts'
+import { messageOf } from '../base/util/thrown.ts'
+import { BLOCK_BYTES, type DirNode, type PinnedState, type SharedState, TreeWriter } from '../storage/state/index.ts'
+import { AdminError } from './admin-api/errors.ts'
+import { QueryError, splitLines } from './admin-api/query.ts'
 
 const PIECE_BYTES = 4 * BLOCK_BYTES
 const ZEROS = Buffer.alloc(PIECE_BYTES)

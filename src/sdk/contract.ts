@@ -3,20 +3,20 @@
 //
 // `serve` reads the JSON that the node puts on standard input, and chooses the interface. A resident program stays
 // alive and serves many ledgers (node/resident.ts). Any other is started for one ledger or read (node/one-shot.ts).
-import type { Handler, ServeOptions } from './node/api.js'
-import { fs } from './node/builtins.js'
-import { offerToHarness } from './node/harness-hook.js'
-import { parseJson } from './node/json.js'
-import { MigrationFailure } from './node/migration-sums.js'
-import { type FdList, serveOnce } from './node/one-shot.js'
-import { serveResident } from './node/resident.js'
-import { Tree } from './node/tree.js'
-import { withoutExit } from './node/unfinished.js'
+import type { Handler, ServeOptions } from './node/api.ts'
+import { fs } from './node/builtins.ts'
+import { offerToHarness } from './node/harness-hook.ts'
+import { parseJson } from './node/json.ts'
+import { MigrationFailure } from './node/migration-sums.ts'
+import { type FdList, serveOnce } from './node/one-shot.ts'
+import { serveResident } from './node/resident.ts'
+import { Tree } from './node/tree.ts'
+import { withoutExit } from './node/unfinished.ts'
 
-export * from './node/api.js'
-export { FileAnswer } from './node/file-answer.js'
-export { announce } from './node/lists/announce.js'
-export { checkPage, type Page, selectPage } from './node/lists/select.js'
+export * from './node/api.ts'
+export { FileAnswer } from './node/file-answer.ts'
+export { announce } from './node/lists/announce.ts'
+export { checkPage, type Page, selectPage } from './node/lists/select.ts'
 
 /**
  * Runs the contract: calls `handle` for each message in the agreed order, and sends its result as the answer. In a resident

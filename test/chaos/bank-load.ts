@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { HotPocketClient, HotPocketClientError } from '../../src/client/node.js'
-import type { Books, Teller } from '../helpers/bank.js'
+import { HotPocketClient, HotPocketClientError } from '../../src/client/node.ts'
+import type { Books, Teller } from '../helpers/bank.ts'
 
 /** Ledgers may pause for a while on a busy machine. */
 const ANSWER_MS = 150_000

@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { WIRE } from '../../src/base/model/wire.js'
-import { prepareContract } from '../../src/cli/devnet/contract.js'
-import * as client from '../../src/client/node.js'
-import { createContractDir } from '../../src/config/index.js'
-import { MAIN } from '../helpers/node-process.js'
+import { WIRE } from '../../src/base/model/wire.ts'
+import { prepareContract } from '../../src/cli/devnet/contract.ts'
+import * as client from '../../src/client/node.ts'
+import { createContractDir } from '../../src/config/index.ts'
+import { MAIN } from '../helpers/node-process.ts'
 
 /** The copy of hp-p2p under test. It makes the nodes' directories too, because another release may not understand ours. */
 export interface Build {

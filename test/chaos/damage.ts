@@ -10,7 +10,7 @@ import {
   writeSync
 } from 'node:fs'
 import { join, relative } from 'node:path'
-import type { Random } from '../sim/random.js'
+import type { Random } from '../sim/random.ts'
 
 /** All files below `root` that hold something, in a fixed order; `root` itself when it is a file. */
 function listFiles(root: string): string[] {

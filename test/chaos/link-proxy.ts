@@ -1,5 +1,5 @@
 import { createServer, connect as openSocket, type Server, type Socket } from 'node:net'
-import { findSocketOwner } from './socket-owner.js'
+import { findSocketOwner } from './socket-owner.ts'
 
 /** open: all passes; held: nothing passes and nothing is lost, as when TCP resends into a cut line; refused: every connection ends. */
 export type LinkState = 'open' | 'held' | 'refused'

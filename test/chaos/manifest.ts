@@ -1,4 +1,4 @@
-import { Random } from '../sim/random.js'
+import { Random } from '../sim/random.ts'
 
 /** What may be done to a node of a real network. */
 export const FAULT_KINDS = [

@@ -1,4 +1,4 @@
-import { listDescendants, weighMemory } from '../../src/contract/process/process-tree.js'
+import { listDescendants, weighMemory } from '../../src/contract/process/process-tree.ts'
 
 const MIB = 2 ** 20
 /** Garbage collectors and the ledger store's caches make memory swing by about so much. */

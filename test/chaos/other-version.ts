@@ -1,7 +1,7 @@
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { WIRE } from '../../src/base/model/wire.js'
-import { MAIN } from '../helpers/node-process.js'
+import { WIRE } from '../../src/base/model/wire.ts'
+import { MAIN } from '../helpers/node-process.ts'
 
 interface Change {
   /** Below dist. */

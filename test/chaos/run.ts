@@ -1,9 +1,9 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { runCli } from '../helpers/cli.js'
-import { Faults } from './faults.js'
-import { type ChaosVerdict, judge } from './judge.js'
+import { runCli } from '../helpers/cli.ts'
+import { Faults } from './faults.ts'
+import { type ChaosVerdict, judge } from './judge.ts'
 import {
   describeManifest,
   drawManifest,
@@ -12,11 +12,11 @@ import {
   type Manifest,
   type RoundPlan,
   SILENCING
-} from './manifest.js'
-import { ChaosNetwork } from './network.js'
-import { Timeline } from './timeline.js'
-import { ChaosUser } from './traffic.js'
-import { HEAL_MS, type Recovery, Watch } from './watch.js'
+} from './manifest.ts'
+import { ChaosNetwork } from './network.ts'
+import { Timeline } from './timeline.ts'
+import { ChaosUser } from './traffic.ts'
+import { HEAL_MS, type Recovery, Watch } from './watch.ts'
 
 export interface ChaosOptions {
   seed: number

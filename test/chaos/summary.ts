@@ -1,4 +1,4 @@
-import type { ChaosOutcome } from './run.js'
+import type { ChaosOutcome } from './run.ts'
 
 /** The value below which the part `share` of sorted numbers lies. */
 function percentile(sorted: number[], share: number): number {

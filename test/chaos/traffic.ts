@@ -1,9 +1,9 @@
 import { EventEmitter, once } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
-import { inputIdOf } from '../../src/base/codec/input-id.js'
-import { createKeyPair, type KeyPair } from '../../src/base/crypto/index.js'
-import { HotPocketClient, type Notice } from '../../src/client/node.js'
-import type { UserPlan } from './manifest.js'
+import { inputIdOf } from '../../src/base/codec/input-id.ts'
+import { createKeyPair, type KeyPair } from '../../src/base/crypto/index.ts'
+import { HotPocketClient, type Notice } from '../../src/client/node.ts'
+import type { UserPlan } from './manifest.ts'
 
 /** What a user sent, and what became of it as far as the user was told. */
 export interface Sent {

@@ -1,7 +1,7 @@
-import type { Ledger } from '../../src/base/model/index.js'
-import type { Manifest } from './manifest.js'
-import type { Heard, Sent } from './traffic.js'
-import { Violation } from './violation.js'
+import type { Ledger } from '../../src/base/model/index.ts'
+import type { Manifest } from './manifest.ts'
+import type { Heard, Sent } from './traffic.ts'
+import { Violation } from './violation.ts'
 
 /** A chain as one node keeps it. */
 export interface PlayedChain {

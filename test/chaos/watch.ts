@@ -1,10 +1,10 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { LOG_EVENT } from '../../src/base/util/log-events.js'
-import { adminRequest, type NodeStatus } from '../../src/operator/admin-api/index.js'
-import { warningsOf } from '../helpers/warnings.js'
-import type { ChaosNetwork } from './network.js'
-import type { Timeline } from './timeline.js'
-import { Violation } from './violation.js'
+import { LOG_EVENT } from '../../src/base/util/log-events.ts'
+import { adminRequest, type NodeStatus } from '../../src/operator/admin-api/index.ts'
+import { warningsOf } from '../helpers/warnings.ts'
+import type { ChaosNetwork } from './network.ts'
+import type { Timeline } from './timeline.ts'
+import { Violation } from './violation.ts'
 
 /** Everything healed, all nodes are at a common ledger and every user is answered by then. */
 export const HEAL_MS = 150_000

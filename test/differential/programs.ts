@@ -5,8 +5,8 @@ import { cp, mkdir, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { withTempDir } from '../../src/base/util/files.js'
-import type { Random } from '../sim/random.js'
+import { withTempDir } from '../../src/base/util/files.ts'
+import type { Random } from '../sim/random.ts'
 
 export const run = promisify(execFile)
 

@@ -10,12 +10,12 @@
 import { appendFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { messageOf } from '../../src/base/util/thrown.js'
-import type { GalleryNetwork } from '../gallery/network.js'
-import { MAIN } from '../helpers/node-process.js'
-import { dumpData, type Program, writeProject } from './programs.js'
-import { Caller, type Reply, type Send, withBare, withNodes } from './sites.js'
-import { type Call, fitVisit, isPage, isUndone, STATUS_OF, type Step } from './visit.js'
+import { messageOf } from '../../src/base/util/thrown.ts'
+import type { GalleryNetwork } from '../gallery/network.ts'
+import { MAIN } from '../helpers/node-process.ts'
+import { dumpData, type Program, writeProject } from './programs.ts'
+import { Caller, type Reply, type Send, withBare, withNodes } from './sites.ts'
+import { type Call, fitVisit, isPage, isUndone, STATUS_OF, type Step } from './visit.ts'
 
 export interface Trial {
   program: Program

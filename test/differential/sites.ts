@@ -4,12 +4,12 @@ import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { messageOf } from '../../src/base/util/thrown.js'
-import { GalleryNetwork } from '../gallery/network.js'
-import { findFreePort, findFreeRow, HOST } from '../helpers/ports.js'
-import { waitUntil } from '../helpers/wait.js'
-import { commandOf, type Program, run } from './programs.js'
-import { type Call, isPage, isRead } from './visit.js'
+import { messageOf } from '../../src/base/util/thrown.ts'
+import { GalleryNetwork } from '../gallery/network.ts'
+import { findFreePort, findFreeRow, HOST } from '../helpers/ports.ts'
+import { waitUntil } from '../helpers/wait.ts'
+import { commandOf, type Program, run } from './programs.ts'
+import { type Call, isPage, isRead } from './visit.ts'
 
 const PATIENCE_MS = 120_000
 

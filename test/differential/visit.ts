@@ -1,6 +1,6 @@
 /** The steps of a visit. They depend only on the seed. */
-import type { Random } from '../sim/random.js'
-import type { Program } from './programs.js'
+import type { Random } from '../sim/random.ts'
+import type { Program } from './programs.ts'
 
 /** What the server does with a request, and the status with which it answers. */
 export const STATUS_OF = {

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { nameOf, readCorpus, writeCorpus } from './engine/corpus.js'
+import { nameOf, readCorpus, writeCorpus } from './engine/corpus.ts'
 
 function makeCorpus(text: string): string {
   const dir = mkdtempSync(join(tmpdir(), 'hp-corpus-'))

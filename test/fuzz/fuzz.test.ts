@@ -1,9 +1,9 @@
 import { readdirSync } from 'node:fs'
 import { beforeAll, expect, it } from 'vitest'
-import { IS_LONG } from '../helpers/long.js'
-import { CORPUS_DIR, readCorpus } from './engine/corpus.js'
-import { Fuzzer } from './engine/fuzzer.js'
-import { TARGETS } from './targets/index.js'
+import { IS_LONG } from '../helpers/long.ts'
+import { CORPUS_DIR, readCorpus } from './engine/corpus.ts'
+import { Fuzzer } from './engine/fuzzer.ts'
+import { TARGETS } from './targets/index.ts'
 
 /** Mutated inputs, after the whole corpus. Enough to notice a fault that is easily met; `npm run fuzz` looks further. */
 const EXECUTIONS = IS_LONG ? 2000 : 200

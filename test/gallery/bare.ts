@@ -5,10 +5,10 @@ import { mkdir, open, readFile } from 'node:fs/promises'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { CONTRACT_PATH } from '../../src/contract/process/command.js'
-import { findFreePort, HOST } from '../helpers/ports.js'
-import { waitUntil } from '../helpers/wait.js'
-import type { Site } from './site.js'
+import { CONTRACT_PATH } from '../../src/contract/process/command.ts'
+import { findFreePort, HOST } from '../helpers/ports.ts'
+import { waitUntil } from '../helpers/wait.ts'
+import type { Site } from './site.ts'
 
 /** Every contract.json of the gallery names this port. */
 const PORT = /\b8000\b/

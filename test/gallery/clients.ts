@@ -6,11 +6,11 @@ import { mkdirSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { withBareProgram } from './bare.js'
-import { GalleryNetwork, type Unrest } from './network.js'
-import type { Place } from './run.js'
-import type { Site } from './site.js'
-import { PASSWORD, USER, type Visit } from './visit.js'
+import { withBareProgram } from './bare.ts'
+import { GalleryNetwork, type Unrest } from './network.ts'
+import type { Place } from './run.ts'
+import type { Site } from './site.ts'
+import { PASSWORD, USER, type Visit } from './visit.ts'
 
 const MIB = 2 ** 20
 const COMMAND_TIMEOUT_MS = 600_000

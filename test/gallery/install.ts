@@ -4,7 +4,7 @@ import { copyFile, mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import type { Visit } from './visit.js'
+import type { Visit } from './visit.ts'
 
 export const GALLERY = fileURLToPath(new URL('../../examples/gallery', import.meta.url))
 /** A Go program is compiled, which takes longer than the commands allow a build. */

@@ -3,14 +3,14 @@
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { DIFFERENCE_EVENTS, LOG_EVENT } from '../../src/base/util/log-events.js'
-import { prepareContract } from '../../src/cli/devnet/contract.js'
-import { openNetwork } from '../../src/cli/devnet/network.js'
-import { loadConfig } from '../../src/config/index.js'
-import { MAIN, NodeProcess } from '../helpers/node-process.js'
-import { findFreeRow, HOST } from '../helpers/ports.js'
-import type { Site } from './site.js'
-import { NODES } from './tour.js'
+import { DIFFERENCE_EVENTS, LOG_EVENT } from '../../src/base/util/log-events.ts'
+import { prepareContract } from '../../src/cli/devnet/contract.ts'
+import { openNetwork } from '../../src/cli/devnet/network.ts'
+import { loadConfig } from '../../src/config/index.ts'
+import { MAIN, NodeProcess } from '../helpers/node-process.ts'
+import { findFreeRow, HOST } from '../helpers/ports.ts'
+import type { Site } from './site.ts'
+import { NODES } from './tour.ts'
 
 const PORTS_PER_NODE = 10
 const WAIT_MS = 180_000

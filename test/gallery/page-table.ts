@@ -1,5 +1,5 @@
 /** The table of `npm run gallery -- --pages`. */
-import type { PageTimes, Sample } from './pages.js'
+import type { PageTimes, Sample } from './pages.ts'
 
 /** A page that takes no ledger should need at most this at a node. */
 const GOAL = { factor: 1.3, plusMs: 3 }

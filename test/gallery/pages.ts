@@ -3,13 +3,13 @@
  * meet the same load, hold the same notes, and have served the same number of requests.
  */
 import { join } from 'node:path'
-import { withBareProgram } from './bare.js'
-import { Browser, Session } from './browser.js'
-import { GalleryNetwork } from './network.js'
-import type { Place } from './run.js'
-import type { Site } from './site.js'
-import { inTurn, medianOf } from './timing.js'
-import { noteOf, type Visit } from './visit.js'
+import { withBareProgram } from './bare.ts'
+import { Browser, Session } from './browser.ts'
+import { GalleryNetwork } from './network.ts'
+import type { Place } from './run.ts'
+import type { Site } from './site.ts'
+import { inTurn, medianOf } from './timing.ts'
+import { noteOf, type Visit } from './visit.ts'
 
 /** The runtimes compile their hot code in these rounds. A slow page gets fewer, and needs fewer. */
 const WARM_UP = { least: 5, most: 300, ms: 4000 }

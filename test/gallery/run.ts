@@ -1,14 +1,14 @@
 /** Takes one installed program through the tour, bare and replicated, and judges it. */
 import { join } from 'node:path'
-import { messageOf } from '../../src/base/util/thrown.js'
-import { withBareProgram } from './bare.js'
-import { Browser } from './browser.js'
-import { GalleryNetwork, type Unrest } from './network.js'
-import type { Site } from './site.js'
-import { findOpenings } from './stranger.js'
-import { type Timing, timePage } from './timing.js'
-import { compareTours, type Plan, type Tour, takeTour } from './tour.js'
-import type { Visit } from './visit.js'
+import { messageOf } from '../../src/base/util/thrown.ts'
+import { withBareProgram } from './bare.ts'
+import { Browser } from './browser.ts'
+import { GalleryNetwork, type Unrest } from './network.ts'
+import type { Site } from './site.ts'
+import { findOpenings } from './stranger.ts'
+import { type Timing, timePage } from './timing.ts'
+import { compareTours, type Plan, type Tour, takeTour } from './tour.ts'
+import type { Visit } from './visit.ts'
 
 export interface Place extends Plan {
   project: string

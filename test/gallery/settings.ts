@@ -3,8 +3,8 @@ import { execFile } from 'node:child_process'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { runCli } from '../helpers/cli.js'
-import { setRequestTimeout } from './install.js'
+import { runCli } from '../helpers/cli.ts'
+import { setRequestTimeout } from './install.ts'
 
 const CHECK_TIMEOUT_MS = 1_800_000
 /** These keys say what the program is. Every other key is a setting. */

@@ -1,6 +1,6 @@
 /** A node serves every address, so a project must keep out whoever lacks its password. */
-import { Browser, Session } from './browser.js'
-import { noteOf, type Visit } from './visit.js'
+import { Browser, Session } from './browser.ts'
+import { noteOf, type Visit } from './visit.ts'
 
 /** Says what a visitor without the password can do, once the owner has written notes. */
 export async function findOpenings(visit: Visit, origin: string): Promise<string[]> {

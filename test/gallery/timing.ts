@@ -1,6 +1,6 @@
 /** Times a logged-in page at the bare program and at a node. The two take turns, so that both meet the same load. */
-import type { Browser } from './browser.js'
-import type { Visit } from './visit.js'
+import type { Browser } from './browser.ts'
+import type { Visit } from './visit.ts'
 
 /** These pairs start the server for reads and fill its caches. */
 const WARM_UPS = 3

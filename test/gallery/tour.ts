@@ -1,9 +1,9 @@
 /** The one order of steps and faults that every program goes through. */
 import { createHash } from 'node:crypto'
-import { messageOf } from '../../src/base/util/thrown.js'
-import { Browser, Session } from './browser.js'
-import type { Site } from './site.js'
-import { noteOf, type Visit } from './visit.js'
+import { messageOf } from '../../src/base/util/thrown.ts'
+import { Browser, Session } from './browser.ts'
+import type { Site } from './site.ts'
+import { noteOf, type Visit } from './visit.ts'
 
 export const NODES = 4
 /** The faults and what follows them take this many writes. */

@@ -1,4 +1,4 @@
-import type { Browser } from './browser.js'
+import type { Browser } from './browser.ts'
 
 export const USER = 'ada'
 export const PASSWORD = 'gallery-secret'

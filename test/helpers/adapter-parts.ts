@@ -1,8 +1,8 @@
 import { tmpdir } from 'node:os'
-import type { AdapterOptions } from '../../src/adapters/options.js'
-import type { AdapterParts } from '../../src/users/http/service/adapters/messages.js'
-import { SpooledResponses } from '../../src/users/http/service/adapters/spooled-responses.js'
-import { WritingReads } from '../../src/users/http/service/adapters/writing-reads.js'
+import type { AdapterOptions } from '../../src/adapters/options.ts'
+import type { AdapterParts } from '../../src/users/http/service/adapters/messages.ts'
+import { SpooledResponses } from '../../src/users/http/service/adapters/spooled-responses.ts'
+import { WritingReads } from '../../src/users/http/service/adapters/writing-reads.ts'
 
 const DISK = { folder: tmpdir(), spareBytes: () => Number.POSITIVE_INFINITY }
 

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { request } from 'node:http'
 import { join } from 'node:path'
-import type { RecordedAnswer } from './surface.js'
+import type { RecordedAnswer } from './surface.ts'
 
 type Question = Omit<RecordedAnswer, 'shape'>
 

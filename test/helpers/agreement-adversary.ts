@@ -1,9 +1,9 @@
 /** Runs `median` or `collect` among honest nodes in virtual time, against liars and a network that a seed steers. */
 import { createHash } from 'node:crypto'
-import type { Agreement, AgreementOptions, Vote } from '../../src/sdk/node/agreement.js'
-import { Collect } from '../../src/sdk/node/collect.js'
-import { Median } from '../../src/sdk/node/median.js'
-import { Random } from '../sim/random.js'
+import type { Agreement, AgreementOptions, Vote } from '../../src/sdk/node/agreement.ts'
+import { Collect } from '../../src/sdk/node/collect.ts'
+import { Median } from '../../src/sdk/node/median.ts'
+import { Random } from '../sim/random.ts'
 
 /** The unit of a timeout of 5 s, and the bounds within which protocols/messages.md promises a result. */
 export const TIMING = { unitMs: 100, delayMs: 50, skewMs: 1000, timeoutMs: 5000 }

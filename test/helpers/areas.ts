@@ -8,7 +8,7 @@
  * - An area names the checks that examine its code, not all that pass through it. Every test starts a command, for
  *   example. `.ci/run` follows each change, and covers those common paths.
  */
-import { filesUsedBy, isTestCode, remembered, textOf } from './used-files.js'
+import { filesUsedBy, isTestCode, remembered, textOf } from './used-files.ts'
 
 export interface Check {
   /** A test's path, or `step:` and a step's name. */

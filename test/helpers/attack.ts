@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import type { KeyPair } from '../../src/base/crypto/index.js'
-import type { Pace } from './hostile-user.js'
+import type { KeyPair } from '../../src/base/crypto/index.ts'
+import type { Pace } from './hostile-user.ts'
 
 /** The node that is attacked. */
 export interface Target {

@@ -1,6 +1,6 @@
-import type { Attack } from './attack.js'
-import { peerAttacks } from './peer-attacks.js'
-import { crowd, userAttacks } from './user-attacks.js'
+import type { Attack } from './attack.ts'
+import { peerAttacks } from './peer-attacks.ts'
+import { crowd, userAttacks } from './user-attacks.ts'
 
 /**
  * Every attack by name.

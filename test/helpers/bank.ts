@@ -13,8 +13,8 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { Random } from '../sim/random.js'
-import { FIRST_SEED } from './long.js'
+import { Random } from '../sim/random.ts'
+import { FIRST_SEED } from './long.ts'
 
 const PROGRAM = fileURLToPath(new URL('../../dist/cli/bin.cjs', import.meta.url))
 

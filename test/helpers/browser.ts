@@ -1,7 +1,7 @@
 import { type BrowserContextOptions, chromium, type Page } from 'playwright-core'
-import { findInPath } from '../../src/base/util/executable.js'
-import { onCleanup } from './cleanup.js'
-import { PATIENCE_MS } from './wait.js'
+import { findInPath } from '../../src/base/util/executable.ts'
+import { onCleanup } from './cleanup.ts'
+import { PATIENCE_MS } from './wait.ts'
 
 const CHROMIUM = findInPath('chromium') ?? findInPath('chromium-browser')
 

@@ -17,7 +17,7 @@ export const builtSources: Plugin = {
     if (importer === undefined || !specifier.startsWith('.')) return null
     const source = resolve(dirname(importer), specifier)
     if (!source.startsWith(SOURCES)) return null
-    const built = BUILT + source.slice(SOURCES.length)
+    const built = BUILT + source.slice(SOURCES.length).replace(/\.ts$/, '.js')
     // The console's page is built only as a bundle.
     return existsSync(built) ? built : null
   }

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { run } from './pack.js'
+import { run } from './pack.ts'
 
 /** Returns a folder that `script` has filled once. A lock serves the test files that ask together. */
 export async function cached(name: string, script: string, key = '', args: string[] = []): Promise<string> {

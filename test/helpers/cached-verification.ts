@@ -1,6 +1,6 @@
 import { afterAll, beforeAll } from 'vitest'
-import { loadSodium } from '../../src/base/crypto/sodium.js'
-import { VerifierThread } from '../../src/base/crypto/verifier-thread.js'
+import { loadSodium } from '../../src/base/crypto/sodium.ts'
+import { VerifierThread } from '../../src/base/crypto/verifier-thread.ts'
 
 /**
  * Remembers libsodium's verdicts during the tests of a file that verifies one chain many times.

@@ -1,6 +1,6 @@
 import { vi } from 'vitest'
-import { runProgram } from '../../src/cli/start/run-program.js'
-import { type CliResult, readJson, runCli } from './cli.js'
+import { runProgram } from '../../src/cli/start/run-program.ts'
+import { type CliResult, readJson, runCli } from './cli.ts'
 
 /**
  * Runs a command inside the test's process, which saves the start of a program. Calls must not overlap.

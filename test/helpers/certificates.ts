@@ -1,8 +1,8 @@
-import { decodeCanonical } from '../../src/base/codec/canonical.js'
-import { certificateFromPb, certificateToPb, LIMITS } from '../../src/base/codec/index.js'
-import * as pb from '../../src/base/codec/pb/ledger.js'
-import type { Certificate, Hash, PublicKey } from '../../src/base/model/index.js'
-import { checkCertificateSignatures } from '../../src/storage/ledger/certificate.js'
+import { decodeCanonical } from '../../src/base/codec/canonical.ts'
+import { certificateFromPb, certificateToPb, LIMITS } from '../../src/base/codec/index.ts'
+import * as pb from '../../src/base/codec/pb/ledger.ts'
+import type { Certificate, Hash, PublicKey } from '../../src/base/model/index.ts'
+import { checkCertificateSignatures } from '../../src/storage/ledger/certificate.ts'
 
 /** A node encodes a certificate only within a ledger's record. @throws CodecError */
 export function encodeCertificate(certificate: Certificate, unl: readonly PublicKey[]): Uint8Array {

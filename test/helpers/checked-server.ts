@@ -1,9 +1,9 @@
 import { expect } from 'vitest'
-import type { SettingsReport } from '../../src/cli/debug/check/adapters/find-settings.js'
-import { prepareAdapted } from './adapted.js'
-import { callCli } from './call-cli.js'
-import { Cluster } from './cluster.js'
-import type { Tree } from './trees.js'
+import type { SettingsReport } from '../../src/cli/debug/check/adapters/find-settings.ts'
+import { prepareAdapted } from './adapted.ts'
+import { callCli } from './call-cli.ts'
+import { Cluster } from './cluster.ts'
+import type { Tree } from './trees.ts'
 
 /** A server whose `handle` gets the method with the target, the body and the cookie, and returns the response's body. */
 export const serverOf = (start: string, handle: string, listen = 'server.listen(3000)') => `

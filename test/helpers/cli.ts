@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process'
-import { environmentWith, MAIN } from './node-process.js'
+import { environmentWith, MAIN } from './node-process.ts'
 
 export interface CliResult {
   code: number

@@ -1,11 +1,11 @@
 /** One user for each of the three clients. Each makes a call as its manual says, and tells the result in common terms. */
 import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
-import { HotPocketClient, HotPocketClientError } from '../../src/client/node.js'
-import { toJson } from '../../src/sdk/node/exact-json.js'
-import { callCli } from './call-cli.js'
-import { onCleanup } from './cleanup.js'
-import { PATIENCE_MS } from './wait.js'
+import { HotPocketClient, HotPocketClientError } from '../../src/client/node.ts'
+import { toJson } from '../../src/sdk/node/exact-json.ts'
+import { callCli } from './call-cli.ts'
+import { onCleanup } from './cleanup.ts'
+import { PATIENCE_MS } from './wait.ts'
 
 export interface Call {
   verb: 'request' | 'outcome' | 'read' | 'download' | 'follow'

@@ -1,9 +1,9 @@
 /** A contract that runs each request as the body of a function, so that a test shows the calls that it is about. */
 import fs from 'node:fs'
 import { join } from 'node:path'
-import { PACKAGE_DIR } from '../../src/base/util/package.js'
-import { makeDir } from '../unit/contract/helpers.js'
-import { ContractDriver } from './library-suite.js'
+import { PACKAGE_DIR } from '../../src/base/util/package.ts'
+import { makeDir } from '../unit/contract/helpers.ts'
+import { ContractDriver } from './library-suite.ts'
 
 export const FAILED = '! the contract failed on this request'
 

@@ -1,4 +1,4 @@
-import { FairQueue } from '../../src/base/util/collections/index.js'
+import { FairQueue } from '../../src/base/util/collections/index.ts'
 
 /** A part that lets `collectionSizes` count what it holds. */
 export interface Debuggable {

@@ -1,6 +1,6 @@
 import { copyFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { Cluster, type ClusterOptions } from './cluster.js'
+import { Cluster, type ClusterOptions } from './cluster.ts'
 
 const fileOf = (path: string) => new URL(path, import.meta.url).pathname
 

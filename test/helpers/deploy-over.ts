@@ -1,11 +1,11 @@
 /** Asks which adapter options a deploy gives a program, without a network. */
-import { adaptedOf, toArguments } from '../../src/adapters/arguments.js'
-import { ADAPTER_FILE, type AdaptedCommand } from '../../src/adapters/options.js'
-import { addDeployOptions } from '../../src/cli/project/adapters/deploy-options.js'
-import type { Network } from '../../src/cli/project/adapters/times-rule.js'
-import type { ContractManifest } from '../../src/governance/programs/manifest.js'
-import { makeTempDir } from './cluster.js'
-import { writeTree } from './trees.js'
+import { adaptedOf, toArguments } from '../../src/adapters/arguments.ts'
+import { ADAPTER_FILE, type AdaptedCommand } from '../../src/adapters/options.ts'
+import { addDeployOptions } from '../../src/cli/project/adapters/deploy-options.ts'
+import type { Network } from '../../src/cli/project/adapters/times-rule.ts'
+import type { ContractManifest } from '../../src/governance/programs/manifest.ts'
+import { makeTempDir } from './cluster.ts'
+import { writeTree } from './trees.ts'
 
 /** Without a release, the adapter is today's. */
 type Program = Partial<AdaptedCommand> & { release?: number }

@@ -2,8 +2,8 @@
 import { spawnSync } from 'node:child_process'
 import { resolve } from 'node:path'
 import { expect } from 'vitest'
-import { runCli } from './cli.js'
-import { needs } from './needs.js'
+import { runCli } from './cli.ts'
+import { needs } from './needs.ts'
 
 export const installed = (name: string) => needs(name, spawnSync('sh', ['-c', `command -v ${name}`]).status === 0)
 export const SERVER = resolve('test/fixtures/web-server.cjs')

@@ -1,6 +1,6 @@
 import fs from 'node:fs'
 import { vi } from 'vitest'
-import { measureDisk } from '../../src/base/system/disk-room.js'
+import { measureDisk } from '../../src/base/system/disk-room.ts'
 
 /** Returns a function that sets how large and how full the disk of `dir` looks, until the mocks are restored. */
 export function fakeDiskRoom(dir: string): (freeBytes: number, totalBytes: number, freeInodes?: number) => void {

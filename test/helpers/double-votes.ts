@@ -1,6 +1,6 @@
 import { expect } from 'vitest'
-import type { Cluster } from './cluster.js'
-import { warningsOf } from './warnings.js'
+import type { Cluster } from './cluster.ts'
+import { warningsOf } from './warnings.ts'
 
 const WRONG = /signed two|left out|faulty/
 

@@ -1,4 +1,4 @@
-import type { DriverPartners } from '../../src/engine/replication/driver/driver-options.js'
+import type { DriverPartners } from '../../src/engine/replication/driver/driver-options.ts'
 
 /** Partners of a consensus driver that bring nothing and ignore everything. */
 export const IDLE_PARTNERS: DriverPartners = {

@@ -1,5 +1,5 @@
 /** Reads `/v1/events` as a program without a library does. */
-import type { ContractEvent } from '../../src/client/index.js'
+import type { ContractEvent } from '../../src/client/index.ts'
 
 /** Returns the events after the cursor, up to the node's newest result. */
 export async function readEventStream(userUrl: string, query: string, token?: string): Promise<ContractEvent[]> {

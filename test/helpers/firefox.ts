@@ -4,12 +4,12 @@ import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import WebSocket from 'ws'
-import { findInPath } from '../../src/base/util/executable.js'
-import { onCleanup } from './cleanup.js'
-import { makeTempDir } from './cluster.js'
-import { needs } from './needs.js'
-import { findFreePort } from './ports.js'
-import { PATIENCE_MS, waitUntil } from './wait.js'
+import { findInPath } from '../../src/base/util/executable.ts'
+import { onCleanup } from './cleanup.ts'
+import { makeTempDir } from './cluster.ts'
+import { needs } from './needs.ts'
+import { findFreePort } from './ports.ts'
+import { PATIENCE_MS, waitUntil } from './wait.ts'
 
 const FIREFOX = findInPath('firefox-esr') ?? findInPath('firefox')
 export const NEEDS_FIREFOX = needs('Firefox', FIREFOX !== null)

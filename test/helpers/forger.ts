@@ -13,9 +13,9 @@ import {
   SIGNING_DOMAINS,
   signPayload,
   voteBytes
-} from '../../src/base/codec/index.js'
-import { type KeyPair, Signer } from '../../src/base/crypto/index.js'
-import type { Genesis, Hash, ProposalUser, VoteKind } from '../../src/base/model/index.js'
+} from '../../src/base/codec/index.ts'
+import { type KeyPair, Signer } from '../../src/base/crypto/index.ts'
+import type { Genesis, Hash, ProposalUser, VoteKind } from '../../src/base/model/index.ts'
 
 /** Signs messages that an honest node would not send. */
 export class Forger {

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
-import { onCleanup } from './cleanup.js'
-import { findFreePort } from './ports.js'
+import { onCleanup } from './cleanup.ts'
+import { findFreePort } from './ports.ts'
 
 const BAD_GATEWAY = 'HTTP/1.1 502 Bad Gateway\r\nContent-Length: 0\r\nConnection: close\r\n\r\n'
 

@@ -1,4 +1,4 @@
-import { reserveOf } from '../../src/base/system/disk-reserve.js'
+import { reserveOf } from '../../src/base/system/disk-reserve.ts'
 
 const [BLOCK, BLOCKS] = [4096, 2 ** 28]
 const free = Math.floor((1.9 * reserveOf(BLOCK * BLOCKS)) / BLOCK)

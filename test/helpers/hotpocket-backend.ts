@@ -1,5 +1,5 @@
-import { createKeyPair, Signer } from '../../src/base/crypto/index.js'
-import type { HotPocketBackend } from '../../src/users/hotpocket/types.js'
+import { createKeyPair, Signer } from '../../src/base/crypto/index.ts'
+import type { HotPocketBackend } from '../../src/users/hotpocket/types.ts'
 
 const signer = new Signer(createKeyPair(Buffer.alloc(32, 6)))
 

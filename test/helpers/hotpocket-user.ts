@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module'
-import { onCleanup } from './cleanup.js'
-import { PATIENCE_MS, waitUntil } from './wait.js'
+import { onCleanup } from './cleanup.ts'
+import { PATIENCE_MS, waitUntil } from './wait.ts'
 
 type Fields = Record<string, unknown>
 

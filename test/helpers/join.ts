@@ -1,9 +1,9 @@
 import { join } from 'node:path'
-import { callJson } from './call-cli.js'
-import { runCli } from './cli.js'
-import type { Cluster } from './cluster.js'
-import { NodeProcess } from './node-process.js'
-import { findFreePort, HOST } from './ports.js'
+import { callJson } from './call-cli.ts'
+import { runCli } from './cli.ts'
+import type { Cluster } from './cluster.ts'
+import { NodeProcess } from './node-process.ts'
+import { findFreePort, HOST } from './ports.ts'
 
 export async function addressOf(node: NodeProcess): Promise<string> {
   const { multiaddrs } = await callJson<{ multiaddrs: string[] }>(['id', node.dir])

@@ -1,6 +1,6 @@
 import { expect } from 'vitest'
-import type { CheckReport } from '../../src/cli/debug/check/report.js'
-import { callCli } from './call-cli.js'
+import type { CheckReport } from '../../src/cli/debug/check/report.ts'
+import { callCli } from './call-cli.ts'
 
 export const LEAKY = 'test/fixtures/contracts/leaky.py'
 export const PLANTED = 'clock random map-order pid path host-name directory-order descriptors locale node-key'.split(

@@ -1,4 +1,4 @@
 import { afterAll } from 'vitest'
-import { runLeftCleanups } from './cleanup.js'
+import { runLeftCleanups } from './cleanup.ts'
 
 afterAll(runLeftCleanups)

@@ -7,11 +7,11 @@ import { join } from 'node:path'
 import type { Duplex } from 'node:stream'
 import { promisify } from 'node:util'
 import { onTestFinished } from 'vitest'
-import { encodeFrame, isFrame, splitFrames } from '../../src/base/codec/frames.js'
-import { PACKAGE_DIR } from '../../src/base/util/package.js'
-import { makeTempDir } from './cluster.js'
-import { MISSING_LANGUAGES } from './projects.js'
-import { compilePythonLibrary, findPython } from './python.js'
+import { encodeFrame, isFrame, splitFrames } from '../../src/base/codec/frames.ts'
+import { PACKAGE_DIR } from '../../src/base/util/package.ts'
+import { makeTempDir } from './cluster.ts'
+import { MISSING_LANGUAGES } from './projects.ts'
+import { compilePythonLibrary, findPython } from './python.ts'
 
 export const LIBRARIES = [
   { language: 'node', interpreter: ['node'], program: 'suite.mjs' },

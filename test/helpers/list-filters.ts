@@ -1,7 +1,7 @@
 /** Random filters for live lists, each with a predicate that shares no code with the client or the contract library. */
-import type { Where } from '../../src/client/live/query.js'
-import type { Random } from '../sim/random.js'
-import type { Task } from './live-office.js'
+import type { Where } from '../../src/client/live/query.ts'
+import type { Random } from '../sim/random.ts'
+import type { Task } from './live-office.ts'
 
 /** Each text with its folded form. There are several scripts, wildcards, and characters whose order differs in UTF-16. */
 export const FOLDED = new Map([

@@ -11,10 +11,10 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { usesLinux } from '../../src/base/system/platform.js'
-import { messageOf } from '../../src/base/util/thrown.js'
-import { releaseDisk } from './small-disk.js'
-import { waitUntil } from './wait.js'
+import { usesLinux } from '../../src/base/system/platform.ts'
+import { messageOf } from '../../src/base/util/thrown.ts'
+import { releaseDisk } from './small-disk.ts'
+import { waitUntil } from './wait.ts'
 
 /** XFS needs at least 300 MB. The image is sparse. */
 const IMAGE_BYTES = 320 * 1024 * 1024

@@ -3,8 +3,8 @@
  * only macOS's constants, lacks what macOS lacks, and gives datagram sockets their behaviour there.
  */
 import { constants } from 'node:os'
-import type { CLibrary } from '../../src/base/system/libc/binding.js'
-import { openLibrary } from '../../src/base/system/libc.js'
+import type { CLibrary } from '../../src/base/system/libc/binding.ts'
+import { openLibrary } from '../../src/base/system/libc.ts'
 
 const { EAGAIN, ENOBUFS, ECONNRESET, ENOTCONN } = constants.errno
 const MISSING = ['pipe2', 'memfd_create', 'statx', 'close_range', 'prctl', 'getrlimit64']

@@ -6,20 +6,20 @@ import {
   decodeProposalPayload,
   encodeConsensusMessage,
   networkIdOf
-} from '../../src/base/codec/index.js'
-import { createKeyPair, type KeyPair } from '../../src/base/crypto/index.js'
-import type { Genesis } from '../../src/base/model/index.js'
-import { acquireNodeLock } from '../../src/base/system/directory-lock.js'
-import { contractPaths, loadConfig } from '../../src/config/index.js'
-import { describeNetwork } from '../../src/engine/peers/genesis.js'
-import type { Network } from '../../src/network/index.js'
-import { createNetwork } from '../../src/network/network.js'
-import { LedgerStore } from '../../src/storage/ledger/store.js'
-import { onCleanup } from './cleanup.js'
-import { makeTempDir } from './cluster.js'
-import { Forger } from './forger.js'
-import type { NodeProcess } from './node-process.js'
-import { HOST } from './ports.js'
+} from '../../src/base/codec/index.ts'
+import { createKeyPair, type KeyPair } from '../../src/base/crypto/index.ts'
+import type { Genesis } from '../../src/base/model/index.ts'
+import { acquireNodeLock } from '../../src/base/system/directory-lock.ts'
+import { contractPaths, loadConfig } from '../../src/config/index.ts'
+import { describeNetwork } from '../../src/engine/peers/genesis.ts'
+import type { Network } from '../../src/network/index.ts'
+import { createNetwork } from '../../src/network/network.ts'
+import { LedgerStore } from '../../src/storage/ledger/store.ts'
+import { onCleanup } from './cleanup.ts'
+import { makeTempDir } from './cluster.ts'
+import { Forger } from './forger.ts'
+import type { NodeProcess } from './node-process.ts'
+import { HOST } from './ports.ts'
 
 /** Reads the genesis of a stopped node. */
 export async function readGenesis(node: NodeProcess): Promise<Genesis> {
@@ -113,4 +113,4 @@ export class MaliciousPeer extends Forger {
   }
 }
 
-export { randomHash } from './forger.js'
+export { randomHash } from './forger.ts'

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { expect } from 'vitest'
-import { callCli } from './call-cli.js'
-import type { CliResult } from './cli.js'
+import { callCli } from './call-cli.ts'
+import type { CliResult } from './cli.ts'
 
 /** What stands for the words of a printed command. A list repeats the command's directory, as several operators would. */
 export type Words = Record<string, string | string[]>

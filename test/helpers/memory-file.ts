@@ -1,4 +1,4 @@
-import type { JournalFile } from '../../src/engine/replication/driver/journal.js'
+import type { JournalFile } from '../../src/engine/replication/driver/journal.ts'
 
 /** A journal's file that is a buffer. */
 export class MemoryFile implements JournalFile {

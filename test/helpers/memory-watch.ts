@@ -1,6 +1,6 @@
 import { onTestFinished } from 'vitest'
-import { residentBytes } from './hostile-user.js'
-import type { NodeProcess } from './node-process.js'
+import { residentBytes } from './hostile-user.ts'
+import type { NodeProcess } from './node-process.ts'
 
 const SAMPLE_MS = 50
 

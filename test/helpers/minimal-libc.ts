@@ -1,4 +1,4 @@
-import { type BoundLibc, loadLibc } from '../../src/base/system/libc.js'
+import { type BoundLibc, loadLibc } from '../../src/base/system/libc.ts'
 
 /** Only the calls that every system has, so that a runner takes every fallback. */
 export const MINIMAL_LIBC = Object.fromEntries(

@@ -2,10 +2,10 @@ import { createPublicKey, verify } from 'node:crypto'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { expect } from 'vitest'
-import { renderLibraries } from '../../src/cli/project/libraries.js'
-import { type Cluster, makeTempDir } from './cluster.js'
-import { readSample } from './samples.js'
-import type { User } from './user.js'
+import { renderLibraries } from '../../src/cli/project/libraries.ts'
+import { type Cluster, makeTempDir } from './cluster.ts'
+import { readSample } from './samples.ts'
+import type { User } from './user.ts'
 
 const SPKI_PREFIX = Buffer.from('302a300506032b6570032100', 'hex')
 

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import type { TestOptions } from 'vitest'
-import { usesLinux } from '../../src/base/system/platform.js'
+import { usesLinux } from '../../src/base/system/platform.ts'
 
 declare module 'vitest' {
   interface TaskMeta {

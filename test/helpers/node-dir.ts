@@ -1,7 +1,7 @@
 /** Prepares a node directory that a command has made, so that its node can run beside other tests. */
-import { parseConfigText, readConfigText, writeConfig } from '../../src/config/index.js'
-import { NodeProcess } from './node-process.js'
-import { findFreePort, HOST } from './ports.js'
+import { parseConfigText, readConfigText, writeConfig } from '../../src/config/index.ts'
+import { NodeProcess } from './node-process.ts'
+import { findFreePort, HOST } from './ports.ts'
 
 /** Changes keys of hp.cfg, and returns all of them. */
 export async function editConfig(dir: string, keys: object): Promise<Record<string, unknown>> {

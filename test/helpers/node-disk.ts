@@ -1,10 +1,10 @@
 import { symlinkSync } from 'node:fs'
 import { cp, mkdir, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { onCleanup } from './cleanup.js'
-import { makeTempDir } from './cluster.js'
-import type { NodeProcess } from './node-process.js'
-import { mountSmallDisk, releaseDisk } from './small-disk.js'
+import { onCleanup } from './cleanup.ts'
+import { makeTempDir } from './cluster.ts'
+import type { NodeProcess } from './node-process.ts'
+import { mountSmallDisk, releaseDisk } from './small-disk.ts'
 
 /** Moves the directory of a node that does not run onto a disk of its own of `mb` MB; its log stays outside. */
 export async function giveDisk(node: NodeProcess, mb: number): Promise<void> {

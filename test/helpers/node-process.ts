@@ -3,15 +3,15 @@ import { closeSync, openSync, readFileSync, readlinkSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { ENDS_WITH_PARENT } from '../../src/cli/start/parent.js'
+import { ENDS_WITH_PARENT } from '../../src/cli/start/parent.ts'
 import {
   AdminError,
   adminRequest,
   type NodeStatus,
   type PeerRow,
   type StateView
-} from '../../src/operator/admin-api/index.js'
-import { waitUntil } from './wait.js'
+} from '../../src/operator/admin-api/index.ts'
+import { waitUntil } from './wait.ts'
 
 /** The program under test: what `npm run build` made, or what HP_P2P_MAIN names. */
 export const MAIN = process.env.HP_P2P_MAIN ?? fileURLToPath(new URL('../../dist/cli/bin.cjs', import.meta.url))

@@ -1,17 +1,17 @@
 /** Four validators follow docs/change-nodejs.md, one after the other. */
 import { join } from 'node:path'
 import { expect } from 'vitest'
-import type { ReplayReport } from '../../src/cli/debug/replay/replay.js'
-import { prepareContract } from '../../src/cli/devnet/contract.js'
-import { openNetwork } from '../../src/cli/devnet/network.js'
-import type { DoctorReport } from '../../src/operator/admin-api/index.js'
-import { GalleryNetwork } from '../gallery/network.js'
-import { checkOneChain } from './chain.js'
-import { runCli } from './cli.js'
-import { makeTempDir } from './cluster.js'
-import type { NodeProcess } from './node-process.js'
-import { findFreeRow } from './ports.js'
-import { type Tree, writeTree } from './trees.js'
+import type { ReplayReport } from '../../src/cli/debug/replay/replay.ts'
+import { prepareContract } from '../../src/cli/devnet/contract.ts'
+import { openNetwork } from '../../src/cli/devnet/network.ts'
+import type { DoctorReport } from '../../src/operator/admin-api/index.ts'
+import { GalleryNetwork } from '../gallery/network.ts'
+import { checkOneChain } from './chain.ts'
+import { runCli } from './cli.ts'
+import { makeTempDir } from './cluster.ts'
+import type { NodeProcess } from './node-process.ts'
+import { findFreeRow } from './ports.ts'
+import { type Tree, writeTree } from './trees.ts'
 
 const NODES = 4
 

@@ -7,9 +7,9 @@ import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { onCleanup } from './cleanup.js'
-import { needs } from './needs.js'
-import { waitUntil } from './wait.js'
+import { onCleanup } from './cleanup.ts'
+import { needs } from './needs.ts'
+import { waitUntil } from './wait.ts'
 
 export const [SILENT, UNROUTED, NAME] = ['203.0.113.1', '203.0.113.2', 'node.example']
 export const PASSWORD = 'Open-Sesame'

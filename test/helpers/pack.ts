@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process'
 import { cp, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { PACKAGE_DIR } from '../../src/base/util/package.js'
+import { PACKAGE_DIR } from '../../src/base/util/package.ts'
 
 const readOwn = async (name: string) => JSON.parse(await readFile(join(PACKAGE_DIR, name), 'utf8'))
 

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs'
 import type { Reporter, SerializedError, TestCase, TestModule } from 'vitest/node'
-import { findUnexpected, isSkippedWhole, listSkipped } from './skip-report.js'
+import { findUnexpected, isSkippedWhole, listSkipped } from './skip-report.ts'
 
 /** Writes the names of the files that have passed whole to `path`, so that the release list repeats only the others. */
 export class PassReporter implements Reporter {

@@ -1,5 +1,5 @@
-import { tryPort } from '../../src/config/index.js'
-import { PORT_SHARES } from './port-shares.js'
+import { tryPort } from '../../src/config/index.ts'
+import { PORT_SHARES } from './port-shares.ts'
 
 export const HOST = '127.0.0.1'
 

@@ -1,10 +1,10 @@
 import { join } from 'node:path'
 import { expect } from 'vitest'
-import { callCli } from './call-cli.js'
-import { onCleanup } from './cleanup.js'
-import { makeTempDir } from './cluster.js'
-import { onFreePorts } from './node-dir.js'
-import type { NodeProcess } from './node-process.js'
+import { callCli } from './call-cli.ts'
+import { onCleanup } from './cleanup.ts'
+import { makeTempDir } from './cluster.ts'
+import { onFreePorts } from './node-dir.ts'
+import type { NodeProcess } from './node-process.ts'
 
 /** Runs a command that must succeed, and returns all that it has printed. */
 export async function succeed(...args: string[]): Promise<{ stdout: string; stderr: string }> {

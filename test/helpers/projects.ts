@@ -1,11 +1,11 @@
 import { spawnSync } from 'node:child_process'
 import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { TEMPLATES, type TemplateName } from '../../src/cli/project/templates.js'
-import { hasTool } from '../../src/cli/project/tools.js'
-import { encodeFdList, type FdPair } from '../../src/contract/fdlist/stdin.js'
-import { makeTempDir } from './cluster.js'
-import { needs } from './needs.js'
+import { TEMPLATES, type TemplateName } from '../../src/cli/project/templates.ts'
+import { hasTool } from '../../src/cli/project/tools.ts'
+import { encodeFdList, type FdPair } from '../../src/contract/fdlist/stdin.ts'
+import { makeTempDir } from './cluster.ts'
+import { needs } from './needs.ts'
 
 /** The templates whose tools are not installed. */
 export const MISSING_LANGUAGES = new Set<TemplateName>()

@@ -3,8 +3,8 @@ import { execFile, execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { promisify } from 'node:util'
-import { HAS_PYTHON } from './needs.js'
-import { MISSING_LANGUAGES } from './projects.js'
+import { HAS_PYTHON } from './needs.ts'
+import { MISSING_LANGUAGES } from './projects.ts'
 
 let python: string | undefined
 

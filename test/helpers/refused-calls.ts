@@ -1,9 +1,9 @@
 /** A program that makes the calls which the filter of system-errors.test.ts refuses, and prints what became of them. */
 import fs from 'node:fs'
 import { join } from 'node:path'
-import { acquireNodeLock } from '../../src/base/system/directory-lock.js'
-import { messageOf } from '../../src/base/util/thrown.js'
-import { TempFiles } from '../../src/contract/temp-files.js'
+import { acquireNodeLock } from '../../src/base/system/directory-lock.ts'
+import { messageOf } from '../../src/base/util/thrown.ts'
+import { TempFiles } from '../../src/contract/temp-files.ts'
 
 const dir = process.argv[2] as string
 const file = await fs.promises.open(join(dir, 'file'), 'w')

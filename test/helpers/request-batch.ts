@@ -1,7 +1,7 @@
-import { encodeRequestBatch, openBatch } from '../../src/base/codec/index.js'
-import type { Signer } from '../../src/base/crypto/index.js'
-import type { Hash } from '../../src/base/model/index.js'
-import type { BatchInput } from '../../src/consensus/request-batches.js'
+import { encodeRequestBatch, openBatch } from '../../src/base/codec/index.ts'
+import type { Signer } from '../../src/base/crypto/index.ts'
+import type { Hash } from '../../src/base/model/index.ts'
+import type { BatchInput } from '../../src/consensus/request-batches.ts'
 
 export interface BatchParts {
   networkId: Hash

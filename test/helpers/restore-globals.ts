@@ -1,5 +1,5 @@
 import { afterAll, vi } from 'vitest'
-import { running } from '../../src/sdk/node/ledger-secrets.js'
+import { running } from '../../src/sdk/node/ledger-secrets.ts'
 
 // Test files share their processes, and the next file must find no fake that this file has left.
 afterAll(() => {

@@ -1,6 +1,6 @@
-import { wireOf } from '../../src/base/model/wire.js'
-import { adminRequest } from '../../src/operator/admin-api/index.js'
-import type { NodeProcess } from './node-process.js'
+import { wireOf } from '../../src/base/model/wire.ts'
+import { adminRequest } from '../../src/operator/admin-api/index.ts'
+import type { NodeProcess } from './node-process.ts'
 
 export const PAUSE_MS = 100
 export const wireAt = async ({ dir }: NodeProcess) => wireOf((await adminRequest(dir, '/v1/config')).agreed)

@@ -6,9 +6,9 @@ import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { Command } from 'commander'
-import type { CliResult } from '../unit/cli/run-cli.js'
-import { findFreePort } from './ports.js'
-import { ACCOUNT, BUILD, giveTo, type How, NODES, type SharedMachine, STRANGER } from './shared-machine.js'
+import type { CliResult } from '../unit/cli/run-cli.ts'
+import { findFreePort } from './ports.ts'
+import { ACCOUNT, BUILD, giveTo, type How, NODES, type SharedMachine, STRANGER } from './shared-machine.ts'
 
 const KEY = 'ab'.repeat(32)
 

@@ -3,10 +3,10 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { onCleanup } from './cleanup.js'
-import { findFreePort, HOST } from './ports.js'
-import { installFromCondaForge } from './sqlite-builds.js'
-import { waitUntil } from './wait.js'
+import { onCleanup } from './cleanup.ts'
+import { findFreePort, HOST } from './ports.ts'
+import { installFromCondaForge } from './sqlite-builds.ts'
+import { waitUntil } from './wait.ts'
 
 export const S3_KEY = { id: 'backups', secret: 'not-a-real-secret' }
 

@@ -1,4 +1,4 @@
-import { findSandboxLack as probe, type SandboxMode } from '../../src/contract/index.js'
+import { findSandboxLack as probe, type SandboxMode } from '../../src/contract/index.ts'
 
 let probing: Promise<string | null> | undefined
 

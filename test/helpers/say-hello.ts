@@ -1,11 +1,11 @@
 import { randomBytes } from 'node:crypto'
 import type { Stream } from '@libp2p/interface'
-import type { PublicKey } from '../../src/base/model/index.js'
-import { WIRE } from '../../src/base/model/wire.js'
-import type { NetworkOptions } from '../../src/network/index.js'
-import { exchangeHello } from '../../src/network/peers/hello.js'
-import type { HelloInfo } from '../../src/network/types.js'
-import { Deadline } from '../../src/network/wire/deadline.js'
+import type { PublicKey } from '../../src/base/model/index.ts'
+import { WIRE } from '../../src/base/model/wire.ts'
+import type { NetworkOptions } from '../../src/network/index.ts'
+import { exchangeHello } from '../../src/network/peers/hello.ts'
+import type { HelloInfo } from '../../src/network/types.ts'
+import { Deadline } from '../../src/network/wire/deadline.ts'
 
 const TIMEOUT_MS = 10_000
 

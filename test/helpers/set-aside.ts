@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pino } from 'pino'
-import { SET_ASIDE_FOLDER, SetAside } from '../../src/base/util/set-aside.js'
+import { SET_ASIDE_FOLDER, SetAside } from '../../src/base/util/set-aside.ts'
 
 export const asideIn = (hist: string): SetAside => new SetAside(join(hist, 'part'), pino({ level: 'silent' }))
 

@@ -8,11 +8,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Encrypter, generateIdentity, identityToRecipient } from 'age-encryption'
-import { shellWord } from '../../src/base/util/shell-word.js'
-import { type CliResult, finishCli } from '../unit/cli/run-cli.js'
-import { needs } from './needs.js'
-import { findFreePort } from './ports.js'
-import { waitUntil } from './wait.js'
+import { shellWord } from '../../src/base/util/shell-word.ts'
+import { type CliResult, finishCli } from '../unit/cli/run-cli.ts'
+import { needs } from './needs.ts'
+import { findFreePort } from './ports.ts'
+import { waitUntil } from './wait.ts'
 
 export const STRANGER = 65_534
 export const OPERATOR = 65_533

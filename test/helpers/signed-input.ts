@@ -1,6 +1,6 @@
-import { openSignedInput } from '../../src/base/codec/index.js'
-import type { Signer } from '../../src/base/crypto/index.js'
-import type { LedgerInput } from '../../src/base/model/index.js'
+import { openSignedInput } from '../../src/base/codec/index.ts'
+import type { Signer } from '../../src/base/crypto/index.ts'
+import type { LedgerInput } from '../../src/base/model/index.ts'
 
 /** An input in a JSON container, as a ledger has it. */
 export function signInput(signer: Signer, text: string, nonce: number, maxSeq: number): LedgerInput<'signed'> {

@@ -2,8 +2,8 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Reporter, TestCase, TestModule } from 'vitest/node'
-import { IS_DEBIAN_12 } from './debian.js'
-import { tierOf } from './tiers.js'
+import { IS_DEBIAN_12 } from './debian.ts'
+import { tierOf } from './tiers.ts'
 
 /** scripts/side-by-side.mjs prints the summary in it, once lint and types have ended too. */
 const PATH = fileURLToPath(new URL('../../node_modules/.cache/hp-p2p/skipped.json', import.meta.url))

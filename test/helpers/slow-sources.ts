@@ -1,7 +1,7 @@
 /** Peers with a given speed behind one shared link, in virtual time. */
 import { onTestFinished, vi } from 'vitest'
-import type { Turn } from '../../src/network/fetch/race.js'
-import { type Network, RequestError, type RequestOptions } from '../../src/network/index.js'
+import type { Turn } from '../../src/network/fetch/race.ts'
+import { type Network, RequestError, type RequestOptions } from '../../src/network/index.ts'
 
 const STEP_MS = 50
 const realImmediate = setImmediate

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { closeSync, mkdirSync, openSync, rmSync, truncateSync, writeFileSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { usesLinux } from '../../src/base/system/platform.js'
+import { usesLinux } from '../../src/base/system/platform.ts'
 
 const mounted = new Set<string>()
 

@@ -5,9 +5,9 @@ import { mkdir, mkdtemp, rename, rm, symlink, writeFile } from 'node:fs/promises
 import { dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { PACKAGE_DIR } from '../../src/base/util/package.js'
-import { IS_LONG } from './long.js'
-import { NEEDS_PYTHON, needs } from './needs.js'
+import { PACKAGE_DIR } from '../../src/base/util/package.ts'
+import { IS_LONG } from './long.ts'
+import { NEEDS_PYTHON, needs } from './needs.ts'
 
 const CACHE = join(PACKAGE_DIR, 'node_modules/.cache/hp-p2p/sqlite-builds')
 const run = promisify(execFile)

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import type { User } from './user.js'
+import type { User } from './user.ts'
 
 /**
  * Sends distinct notes to the contract obedient.sh one by one, across reconnects. A note that is unanswered when its

@@ -1,6 +1,6 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
-import type { ContractDriver } from './library-suite.js'
+import type { ContractDriver } from './library-suite.ts'
 
 /** Runs a ledger. If it fails, this puts the state back as a node does, and returns null. */
 export async function runOrUndo(contract: ContractDriver, dir: string, requests: unknown[]): Promise<unknown[] | null> {

@@ -1,9 +1,9 @@
 /** Attacks on the user port of one node. */
 import type { Socket } from 'node:net'
 import { setTimeout as delay, setImmediate as turn } from 'node:timers/promises'
-import { createKeyPair } from '../../src/base/crypto/index.js'
-import { type Attack, type AttackRun, keepOn, type Target } from './attack.js'
-import { HALF_UPGRADE, halfFrame, openRaw, type Pace, paceOf, RawUser, upgradeRaw } from './hostile-user.js'
+import { createKeyPair } from '../../src/base/crypto/index.ts'
+import { type Attack, type AttackRun, keepOn, type Target } from './attack.ts'
+import { HALF_UPGRADE, halfFrame, openRaw, type Pace, paceOf, RawUser, upgradeRaw } from './hostile-user.ts'
 
 /** This number stays below an address's limits on connections and on their rate. */
 const PER_ADDRESS = 1900

@@ -1,7 +1,7 @@
 import { EventEmitter, once } from 'node:events'
-import { createKeyPair, type KeyPair } from '../../src/base/crypto/index.js'
-import { HotPocketClient, type Notice, wsOpener } from '../../src/client/node.js'
-import { PATIENCE_MS, waitUntil } from './wait.js'
+import { createKeyPair, type KeyPair } from '../../src/base/crypto/index.ts'
+import { HotPocketClient, type Notice, wsOpener } from '../../src/client/node.ts'
+import { PATIENCE_MS, waitUntil } from './wait.ts'
 
 export interface ConnectOptions {
   reconnect?: boolean

@@ -1,9 +1,9 @@
 import { readdirSync } from 'node:fs'
 import { posix } from 'node:path'
 import { expect, it } from 'vitest'
-import { STEPS } from '../../scripts/release/steps.js'
-import { AREAS, isNamedBy } from '../helpers/areas.js'
-import { TEST_FILES } from '../helpers/used-files.js'
+import { STEPS } from '../../scripts/release/steps.ts'
+import { AREAS, isNamedBy } from '../helpers/areas.ts'
+import { TEST_FILES } from '../helpers/used-files.ts'
 
 /** The steps and the long test files of the release list, each with what it depends on. */
 const CHECKS = STEPS.flatMap(({ name, dependsOn, files = { [name]: dependsOn } }) => Object.entries(files))

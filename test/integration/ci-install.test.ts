@@ -3,9 +3,9 @@ import { spawnSync } from 'node:child_process'
 import { chmodSync, existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { makeTempDir } from '../helpers/cluster.js'
-import { NEEDS_LINUX } from '../helpers/needs.js'
-import { writeTree } from '../helpers/trees.js'
+import { makeTempDir } from '../helpers/cluster.ts'
+import { NEEDS_LINUX } from '../helpers/needs.ts'
+import { writeTree } from '../helpers/trees.ts'
 
 const MOCKS = {
   id: 'echo 0',

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { makeReferences } from '../../scripts/reference/index.js'
+import { makeReferences } from '../../scripts/reference/index.ts'
 
 it.each(Object.entries(makeReferences()))('docs/reference/%s says what the source says', (name, text) => {
   const page = readFileSync(new URL(`../../docs/reference/${name}.md`, import.meta.url), 'utf8')

@@ -5,9 +5,9 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { findFreePort } from '../helpers/ports.js'
-import { readSample } from '../helpers/samples.js'
-import { startServer } from '../unit/users/helpers.js'
+import { findFreePort } from '../helpers/ports.ts'
+import { readSample } from '../helpers/samples.ts'
+import { startServer } from '../unit/users/helpers.ts'
 
 vi.setConfig({ testTimeout: 120_000 })
 

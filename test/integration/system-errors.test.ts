@@ -3,11 +3,11 @@ import { fstatSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync
 import { constants, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { errnoName, errorCodeOf, isDiskFull, isOverQuota, messageOf } from '../../src/base/util/thrown.js'
-import { closeQuietly, TempFiles } from '../../src/contract/temp-files.js'
-import { explainNoRoom } from '../../src/storage/state/index.js'
-import { useBundledScript } from '../helpers/bundled-script.js'
-import { NEEDS_CC, NEEDS_LINUX } from '../helpers/needs.js'
+import { errnoName, errorCodeOf, isDiskFull, isOverQuota, messageOf } from '../../src/base/util/thrown.ts'
+import { closeQuietly, TempFiles } from '../../src/contract/temp-files.ts'
+import { explainNoRoom } from '../../src/storage/state/index.ts'
+import { useBundledScript } from '../helpers/bundled-script.ts'
+import { NEEDS_CC, NEEDS_LINUX } from '../helpers/needs.ts'
 
 const { errno } = constants
 const sourceOf = (path: string): string => new URL(`../../src/${path}`, import.meta.url).pathname

@@ -2,11 +2,11 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { PACKAGE_DIR } from '../../src/base/util/package.js'
-import { type Plan, runCollect, runMedian } from '../helpers/agreement-adversary.js'
-import { makeTempDir } from '../helpers/cluster.js'
-import { IS_LONG } from '../helpers/long.js'
-import { needsLanguage } from '../helpers/projects.js'
+import { PACKAGE_DIR } from '../../src/base/util/package.ts'
+import { type Plan, runCollect, runMedian } from '../helpers/agreement-adversary.ts'
+import { makeTempDir } from '../helpers/cluster.ts'
+import { IS_LONG } from '../helpers/long.ts'
+import { needsLanguage } from '../helpers/projects.ts'
 
 const dir = await makeTempDir()
 cpSync(join(PACKAGE_DIR, 'test/fixtures/agreement'), dir, { recursive: true })

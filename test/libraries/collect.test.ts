@@ -1,10 +1,10 @@
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { PACKAGE_DIR } from '../../src/base/util/package.js'
-import type { Vote } from '../../src/sdk/node/agreement.js'
-import { expectGuideSigned, type GuideDocument, writeGuideMultisig } from '../helpers/multisig.js'
+import { PACKAGE_DIR } from '../../src/base/util/package.ts'
+import type { Vote } from '../../src/sdk/node/agreement.ts'
+import { expectGuideSigned, type GuideDocument, writeGuideMultisig } from '../helpers/multisig.ts'
 
-const { startNetwork }: typeof import('../../src/sdk/testing.js') = await import(
+const { startNetwork }: typeof import('../../src/sdk/testing.ts') = await import(
   join(PACKAGE_DIR, 'dist/sdk/testing.js')
 )
 

@@ -1,9 +1,9 @@
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { PACKAGE_DIR } from '../../src/base/util/package.js'
-import { splitMessages } from '../../src/sdk/node/framing.js'
-import { needsLanguage } from '../helpers/projects.js'
+import { PACKAGE_DIR } from '../../src/base/util/package.ts'
+import { splitMessages } from '../../src/sdk/node/framing.ts'
+import { needsLanguage } from '../helpers/projects.ts'
 
 const wordsOf = (length: number): string[] =>
   length === 0 ? [''] : ['', ...wordsOf(length - 1).flatMap((word) => [...'\\ns\xff'].map((letter) => letter + word))]

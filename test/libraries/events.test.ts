@@ -1,10 +1,10 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { checkEvents, splitEvents, splitReaders } from '../../src/base/codec/events/list.js'
-import { makeTempDir } from '../helpers/cluster.js'
-import { ContractDriver, installLibrarySuite, LIBRARIES } from '../helpers/library-suite.js'
-import { needsLanguage } from '../helpers/projects.js'
+import { checkEvents, splitEvents, splitReaders } from '../../src/base/codec/events/list.ts'
+import { makeTempDir } from '../helpers/cluster.ts'
+import { ContractDriver, installLibrarySuite, LIBRARIES } from '../helpers/library-suite.ts'
+import { needsLanguage } from '../helpers/projects.ts'
 
 const programs = await installLibrarySuite()
 const BAD_TOPIC = '! a topic must be 1 to 200 of the characters A-Z a-z 0-9 _ . / : -'

@@ -3,17 +3,17 @@ import { randomBytes } from 'node:crypto'
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import type { RequestAnswer } from '../../src/base/model/index.js'
-import { PACKAGE_DIR } from '../../src/base/util/package.js'
-import { renderLibraries } from '../../src/cli/project/libraries.js'
-import { CallLine } from '../../src/client/calls/line.js'
-import { Uploader } from '../../src/client/files/uploader.js'
-import { decodeAnswer } from '../../src/client/frames.js'
-import { makeTempDir } from '../helpers/cluster.js'
-import { ContractDriver } from '../helpers/library-suite.js'
-import { needsLanguage } from '../helpers/projects.js'
-import { readSample } from '../helpers/samples.js'
-import { startHttp } from '../unit/users/http/helpers.js'
+import type { RequestAnswer } from '../../src/base/model/index.ts'
+import { PACKAGE_DIR } from '../../src/base/util/package.ts'
+import { renderLibraries } from '../../src/cli/project/libraries.ts'
+import { CallLine } from '../../src/client/calls/line.ts'
+import { Uploader } from '../../src/client/files/uploader.ts'
+import { decodeAnswer } from '../../src/client/frames.ts'
+import { makeTempDir } from '../helpers/cluster.ts'
+import { ContractDriver } from '../helpers/library-suite.ts'
+import { needsLanguage } from '../helpers/projects.ts'
+import { readSample } from '../helpers/samples.ts'
+import { startHttp } from '../unit/users/http/helpers.ts'
 
 const project = await makeTempDir()
 cpSync(join(PACKAGE_DIR, 'test/fixtures/files'), join(project, 'bin'), { recursive: true })
@@ -236,7 +236,7 @@ it('both libraries store the same bytes', needsLanguage('python'), async () => {
 })
 
 it('the test harness for Node.js uploads', async () => {
-  const { startNetwork }: typeof import('../../src/sdk/testing.js') = await import(
+  const { startNetwork }: typeof import('../../src/sdk/testing.ts') = await import(
     join(PACKAGE_DIR, 'dist/sdk/testing.js')
   )
   const network = await startNetwork(join(project, 'bin/contract.mjs'), { validators: 2 })

@@ -3,13 +3,13 @@ import { createHash } from 'node:crypto'
 import { cpSync, mkdirSync, readFileSync, readlinkSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { PACKAGE_DIR } from '../../src/base/util/package.js'
-import { renderLibraries } from '../../src/cli/project/libraries.js'
-import { seal, unseal } from '../../src/client/seal.js'
-import type { TestUser } from '../../src/sdk/testing.js'
-import { makeTempDir } from '../helpers/cluster.js'
-import { needsLanguage } from '../helpers/projects.js'
-import { readSample } from '../helpers/samples.js'
+import { PACKAGE_DIR } from '../../src/base/util/package.ts'
+import { renderLibraries } from '../../src/cli/project/libraries.ts'
+import { seal, unseal } from '../../src/client/seal.ts'
+import type { TestUser } from '../../src/sdk/testing.ts'
+import { makeTempDir } from '../helpers/cluster.ts'
+import { needsLanguage } from '../helpers/projects.ts'
+import { readSample } from '../helpers/samples.ts'
 
 const project = await makeTempDir()
 cpSync(join(PACKAGE_DIR, 'test/fixtures/harness'), join(project, 'bin'), { recursive: true })
@@ -20,7 +20,7 @@ const write = (path: string, text: string): string => {
 }
 for (const [path, text] of await renderLibraries(['node', 'python'])) write(path, text)
 const CONTRACT = join(project, 'bin/contract.mjs')
-const { startNetwork }: typeof import('../../src/sdk/testing.js') = await import(
+const { startNetwork }: typeof import('../../src/sdk/testing.ts') = await import(
   join(PACKAGE_DIR, 'dist/sdk/testing.js')
 )
 

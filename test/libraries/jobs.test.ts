@@ -1,13 +1,13 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { BEHIND_JOBS, CLOCK_KEY, JOB_INDEXES } from '../../src/base/model/jobs.js'
-import { STOP_REASONS } from '../../src/base/model/stop.js'
-import { findProgramFaults } from '../../src/contract/run/program-faults.js'
-import { makeTempDir } from '../helpers/cluster.js'
-import { ContractDriver, installLibrarySuite, LIBRARIES } from '../helpers/library-suite.js'
-import { MISSING_LANGUAGES, needsLanguage } from '../helpers/projects.js'
-import { waitUntil } from '../helpers/wait.js'
+import { BEHIND_JOBS, CLOCK_KEY, JOB_INDEXES } from '../../src/base/model/jobs.ts'
+import { STOP_REASONS } from '../../src/base/model/stop.ts'
+import { findProgramFaults } from '../../src/contract/run/program-faults.ts'
+import { makeTempDir } from '../helpers/cluster.ts'
+import { ContractDriver, installLibrarySuite, LIBRARIES } from '../helpers/library-suite.ts'
+import { MISSING_LANGUAGES, needsLanguage } from '../helpers/projects.ts'
+import { waitUntil } from '../helpers/wait.ts'
 
 const programs = await installLibrarySuite()
 const faultsIn = (log: string) => findProgramFaults(log, 'f'.repeat(64))

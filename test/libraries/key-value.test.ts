@@ -1,11 +1,11 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { blake3Hex } from '../../src/base/crypto/index.js'
-import { makeTempDir } from '../helpers/cluster.js'
-import { ContractDriver, installLibrarySuite, LIBRARIES } from '../helpers/library-suite.js'
-import { MISSING_LANGUAGES } from '../helpers/projects.js'
-import { Random } from '../sim/random.js'
+import { blake3Hex } from '../../src/base/crypto/index.ts'
+import { makeTempDir } from '../helpers/cluster.ts'
+import { ContractDriver, installLibrarySuite, LIBRARIES } from '../helpers/library-suite.ts'
+import { MISSING_LANGUAGES } from '../helpers/projects.ts'
+import { Random } from '../sim/random.ts'
 
 const programs = await installLibrarySuite()
 const commands = LIBRARIES.filter(({ language }) => !MISSING_LANGUAGES.has(language)).map(

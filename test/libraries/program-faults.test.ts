@@ -1,13 +1,13 @@
 import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { PACKAGE_DIR } from '../../src/base/util/package.js'
-import { findProgramFaults } from '../../src/contract/run/program-faults.js'
-import { makeTempDir } from '../helpers/cluster.js'
-import { ContractDriver, installLibrarySuite, LIBRARIES } from '../helpers/library-suite.js'
-import { needsLanguage } from '../helpers/projects.js'
-import { runOrUndo } from '../helpers/undone-ledger.js'
-import { waitUntil } from '../helpers/wait.js'
+import { PACKAGE_DIR } from '../../src/base/util/package.ts'
+import { findProgramFaults } from '../../src/contract/run/program-faults.ts'
+import { makeTempDir } from '../helpers/cluster.ts'
+import { ContractDriver, installLibrarySuite, LIBRARIES } from '../helpers/library-suite.ts'
+import { needsLanguage } from '../helpers/projects.ts'
+import { runOrUndo } from '../helpers/undone-ledger.ts'
+import { waitUntil } from '../helpers/wait.ts'
 
 const programs = await installLibrarySuite()
 /** The driver's ledgers have this hash. */

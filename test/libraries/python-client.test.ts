@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
-import { NEEDS_PYTHON } from '../helpers/needs.js'
+import { NEEDS_PYTHON } from '../helpers/needs.ts'
 
 const fileOf = (path: string) => new URL(path, import.meta.url).pathname
 

@@ -3,9 +3,9 @@ import fs from 'node:fs'
 import { join } from 'node:path'
 import fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { FAILED, startCodeContract } from '../helpers/code-contract.js'
-import { NEEDS_LINUX, needs } from '../helpers/needs.js'
-import { SQLITE_BUILDS } from '../helpers/sqlite-builds.js'
+import { FAILED, startCodeContract } from '../helpers/code-contract.ts'
+import { NEEDS_LINUX, needs } from '../helpers/needs.ts'
+import { SQLITE_BUILDS } from '../helpers/sqlite-builds.ts'
 
 const NEEDS_SHELL = needs('sqlite3', spawnSync('sqlite3', ['--version']).status === 0)
 const TABLE = 'create table t(a unique)'

@@ -3,9 +3,9 @@
  * first makes a text familiar, and then repeats it where a skipped step or a remembered decision would be wrong.
  */
 import { beforeAll, describe, expect, it } from 'vitest'
-import { FAILED, startCodeContract } from '../helpers/code-contract.js'
-import { NEEDS_LINUX } from '../helpers/needs.js'
-import { SQLITE_BUILDS } from '../helpers/sqlite-builds.js'
+import { FAILED, startCodeContract } from '../helpers/code-contract.ts'
+import { NEEDS_LINUX } from '../helpers/needs.ts'
+import { SQLITE_BUILDS } from '../helpers/sqlite-builds.ts'
 
 const TABLE = 'create table t(a)'
 const ADD = 'insert into t values (1)'

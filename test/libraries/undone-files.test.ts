@@ -5,11 +5,11 @@ import fs from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { PACKAGE_DIR } from '../../src/base/util/package.js'
-import { makeTempDir } from '../helpers/cluster.js'
-import { needsLanguage } from '../helpers/projects.js'
-import { writeTree } from '../helpers/trees.js'
-import { listTree } from '../unit/storage/state/helpers.js'
+import { PACKAGE_DIR } from '../../src/base/util/package.ts'
+import { makeTempDir } from '../helpers/cluster.ts'
+import { needsLanguage } from '../helpers/projects.ts'
+import { writeTree } from '../helpers/trees.ts'
+import { listTree } from '../unit/storage/state/helpers.ts'
 
 const C = `#include <string.h>
 #include "hp.h"

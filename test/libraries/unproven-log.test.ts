@@ -1,10 +1,10 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { installLibrarySuite } from '../helpers/library-suite.js'
-import { NEEDS_LINUX } from '../helpers/needs.js'
-import { SQLITE_BUILDS } from '../helpers/sqlite-builds.js'
-import { makeDir, makeExecution, makeRunner } from '../unit/contract/helpers.js'
+import { installLibrarySuite } from '../helpers/library-suite.ts'
+import { NEEDS_LINUX } from '../helpers/needs.ts'
+import { SQLITE_BUILDS } from '../helpers/sqlite-builds.ts'
+import { makeDir, makeExecution, makeRunner } from '../unit/contract/helpers.ts'
 
 const programs = await installLibrarySuite()
 

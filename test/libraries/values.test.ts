@@ -2,10 +2,10 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { makeTempDir } from '../helpers/cluster.js'
-import { ContractDriver, installLibrarySuite, LIBRARIES } from '../helpers/library-suite.js'
-import { MISSING_LANGUAGES, needsLanguage } from '../helpers/projects.js'
-import { waitUntil } from '../helpers/wait.js'
+import { makeTempDir } from '../helpers/cluster.ts'
+import { ContractDriver, installLibrarySuite, LIBRARIES } from '../helpers/library-suite.ts'
+import { MISSING_LANGUAGES, needsLanguage } from '../helpers/projects.ts'
+import { waitUntil } from '../helpers/wait.ts'
 
 const programs = await installLibrarySuite()
 const FAILED = '! the contract failed on this request'

@@ -4,12 +4,12 @@ import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'vitest'
-import type { Internet } from '../../scripts/nat-lab/internet.js'
-import { makeTempDir } from '../helpers/cluster.js'
-import { MAIN } from '../helpers/node-process.js'
-import { showsIn } from '../helpers/shown-output.js'
-import { waitUntil } from '../helpers/wait.js'
-import { onCleanup } from './setup.js'
+import type { Internet } from '../../scripts/nat-lab/internet.ts'
+import { makeTempDir } from '../helpers/cluster.ts'
+import { MAIN } from '../helpers/node-process.ts'
+import { showsIn } from '../helpers/shown-output.ts'
+import { waitUntil } from '../helpers/wait.ts'
+import { onCleanup } from './setup.ts'
 
 type Step = { machine: string; command: string; shown: string }
 

@@ -1,10 +1,10 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { wrapText } from '../../src/cli/terminal/terminal.js'
-import { readSample } from '../helpers/samples.js'
-import { startReader, stepsOf } from './reader.js'
-import { createInternet, describeLab } from './setup.js'
+import { wrapText } from '../../src/cli/terminal/terminal.ts'
+import { readSample } from '../helpers/samples.ts'
+import { startReader, stepsOf } from './reader.ts'
+import { createInternet, describeLab } from './setup.ts'
 
 const OF_TEST_MACHINE =
   /^(warning|note) +(validator-slow|no-process-limit|few-open-files|no-sandbox|disk-low).*\n.*\n/gm

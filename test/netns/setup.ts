@@ -2,10 +2,10 @@ import { mkdtemp, realpath, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, onTestFinished } from 'vitest'
-import { Internet } from '../../scripts/nat-lab/internet.js'
-import { LabNetwork, type NetworkPlan } from '../../scripts/nat-lab/network.js'
-import { findObstacle } from '../../scripts/nat-lab/system.js'
-import { skipFor } from '../helpers/needs.js'
+import { Internet } from '../../scripts/nat-lab/internet.ts'
+import { LabNetwork, type NetworkPlan } from '../../scripts/nat-lab/network.ts'
+import { findObstacle } from '../../scripts/nat-lab/system.ts'
+import { skipFor } from '../helpers/needs.ts'
 
 const obstacle = findObstacle()
 

@@ -4,9 +4,9 @@ import { readFileSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { expect, it, onTestFinished } from 'vitest'
-import { makeTempDir } from '../helpers/cluster.js'
-import { MAIN } from '../helpers/node-process.js'
-import { writeTree } from '../helpers/trees.js'
+import { makeTempDir } from '../helpers/cluster.ts'
+import { MAIN } from '../helpers/node-process.ts'
+import { writeTree } from '../helpers/trees.ts'
 
 /** Each POST adds its path to the notes, before it may go wrong. The table of mounts differs between nodes. */
 const SERVER = `

@@ -1,15 +1,15 @@
 /** A server that answers first and saves later: on a node, and in the profiling run of `check`. */
 import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
-import type { AdaptedCommand } from '../../src/adapters/options.js'
-import { judgeProfile, profileProgram } from '../../src/cli/debug/check/adapters/profile.js'
-import { Visits } from '../../src/cli/debug/check/adapters/visits.js'
-import { adaptedCommandOf, Lab } from '../../src/cli/debug/check/lab.js'
-import { examineSurroundings } from '../../src/operator/diagnosis/sandbox.js'
-import { brief, openAdapted, prepareAdapted } from '../helpers/adapted.js'
-import { makeTempDir } from '../helpers/cluster.js'
-import { NEEDS_PYTHON, skipFor } from '../helpers/needs.js'
-import { findTracingLack } from '../helpers/tracing-lack.js'
+import type { AdaptedCommand } from '../../src/adapters/options.ts'
+import { judgeProfile, profileProgram } from '../../src/cli/debug/check/adapters/profile.ts'
+import { Visits } from '../../src/cli/debug/check/adapters/visits.ts'
+import { adaptedCommandOf, Lab } from '../../src/cli/debug/check/lab.ts'
+import { examineSurroundings } from '../../src/operator/diagnosis/sandbox.ts'
+import { brief, openAdapted, prepareAdapted } from '../helpers/adapted.ts'
+import { makeTempDir } from '../helpers/cluster.ts'
+import { NEEDS_PYTHON, skipFor } from '../helpers/needs.ts'
+import { findTracingLack } from '../helpers/tracing-lack.ts'
 
 const NEEDS_WORLD = skipFor(findTracingLack())
 const DAY = 24 * 60

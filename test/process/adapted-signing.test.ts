@@ -1,14 +1,14 @@
 /** A program trusts the user that it is told of, so no node may be able to forge one. */
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { prepareProgram } from '../../src/cli/project/prepare.js'
-import { loadConfig } from '../../src/config/index.js'
-import { callJson } from '../helpers/call-cli.js'
-import { runCli } from '../helpers/cli.js'
-import { makeTempDir } from '../helpers/cluster.js'
-import { onFreePorts } from '../helpers/node-dir.js'
-import { findSandboxKeys } from '../helpers/sandbox-lack.js'
-import { writeTree } from '../helpers/trees.js'
+import { prepareProgram } from '../../src/cli/project/prepare.ts'
+import { loadConfig } from '../../src/config/index.ts'
+import { callJson } from '../helpers/call-cli.ts'
+import { runCli } from '../helpers/cli.ts'
+import { makeTempDir } from '../helpers/cluster.ts'
+import { onFreePorts } from '../helpers/node-dir.ts'
+import { findSandboxKeys } from '../helpers/sandbox-lack.ts'
+import { writeTree } from '../helpers/trees.ts'
 
 const ADAPTED = { adapter: 'stdio', binary: '/bin/sh', binargs: ['bin/run'] }
 const PLAIN = { adapter: undefined }

@@ -2,12 +2,12 @@
 import { lstatSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { adminRequest, type DoctorReport } from '../../src/operator/admin-api/index.js'
-import { callCli } from '../helpers/call-cli.js'
-import { Cluster } from '../helpers/cluster.js'
-import { skipFor } from '../helpers/needs.js'
-import { findSandboxLack } from '../helpers/sandbox-lack.js'
-import { writeTree } from '../helpers/trees.js'
+import { adminRequest, type DoctorReport } from '../../src/operator/admin-api/index.ts'
+import { callCli } from '../helpers/call-cli.ts'
+import { Cluster } from '../helpers/cluster.ts'
+import { skipFor } from '../helpers/needs.ts'
+import { findSandboxLack } from '../helpers/sandbox-lack.ts'
+import { writeTree } from '../helpers/trees.ts'
 
 const sandboxLack = await findSandboxLack()
 const cluster = await Cluster.start({ contract: 'echo.sh', nodes: 1, config: { minroundtime: 100, roundtime: 500 } })

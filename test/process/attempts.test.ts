@@ -1,8 +1,8 @@
 import { describe, expect, it, vi } from 'vitest'
-import { ATTEMPTS_MAX } from '../../src/storage/ledger/index.js'
-import { onCleanup } from '../helpers/cleanup.js'
-import { Cluster } from '../helpers/cluster.js'
-import type { NodeProcess } from '../helpers/node-process.js'
+import { ATTEMPTS_MAX } from '../../src/storage/ledger/index.ts'
+import { onCleanup } from '../helpers/cleanup.ts'
+import { Cluster } from '../helpers/cluster.ts'
+import type { NodeProcess } from '../helpers/node-process.ts'
 
 /** Without a sandbox a contract can end its node, in place of the system where memory runs out. */
 const config = { sandbox: 'off', exectimeout: 120_000 }

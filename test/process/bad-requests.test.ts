@@ -2,12 +2,12 @@ import { randomBytes } from 'node:crypto'
 import { copyFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { encodeRequestBatch } from '../../src/base/codec/request-batch.js'
-import { createKeyPair, Signer, toHex } from '../../src/base/crypto/index.js'
-import type { Receipt } from '../../src/base/model/index.js'
-import { HotPocketClient, verifyReceipt } from '../../src/client/node.js'
-import { callCli } from '../helpers/call-cli.js'
-import { Cluster } from '../helpers/cluster.js'
+import { encodeRequestBatch } from '../../src/base/codec/request-batch.ts'
+import { createKeyPair, Signer, toHex } from '../../src/base/crypto/index.ts'
+import type { Receipt } from '../../src/base/model/index.ts'
+import { HotPocketClient, verifyReceipt } from '../../src/client/node.ts'
+import { callCli } from '../helpers/call-cli.ts'
+import { Cluster } from '../helpers/cluster.ts'
 
 const config = {
   binary: 'node',

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
-import { runChaos } from '../chaos/run.js'
-import { Summary } from '../chaos/summary.js'
-import { IS_LONG } from '../helpers/long.js'
+import { runChaos } from '../chaos/run.ts'
+import { Summary } from '../chaos/summary.ts'
+import { IS_LONG } from '../helpers/long.ts'
 
 /** The fixed piece of `npm run chaos`: each of these once, on four nodes under load; docs/development/faults.md has the whole. */
 const FAULTS = ['kill', 'partition', 'freeze', 'state-damaged', 'contract-kill'] as const

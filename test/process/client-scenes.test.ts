@@ -3,15 +3,15 @@
  * real node, through proxies of its own, and all must see the same.
  */
 import { describe, expect, it } from 'vitest'
-import { HotPocketClientError } from '../../src/client/errors.js'
-import { HotPocketClient } from '../../src/client/node.js'
-import { callCli } from '../helpers/call-cli.js'
-import { runCli } from '../helpers/cli.js'
-import { type Call, COMMAND_USER, JAVASCRIPT_USER, type Seen, startPythonUser } from '../helpers/client-users.js'
-import { startCounters } from '../helpers/counter-cluster.js'
-import { type Faults, openFaultyProxy, type StreamMessage } from '../helpers/faulty-proxy.js'
-import { NEEDS_PYTHON } from '../helpers/needs.js'
-import { findFreePort } from '../helpers/ports.js'
+import { HotPocketClientError } from '../../src/client/errors.ts'
+import { HotPocketClient } from '../../src/client/node.ts'
+import { callCli } from '../helpers/call-cli.ts'
+import { runCli } from '../helpers/cli.ts'
+import { type Call, COMMAND_USER, JAVASCRIPT_USER, type Seen, startPythonUser } from '../helpers/client-users.ts'
+import { startCounters } from '../helpers/counter-cluster.ts'
+import { type Faults, openFaultyProxy, type StreamMessage } from '../helpers/faulty-proxy.ts'
+import { NEEDS_PYTHON } from '../helpers/needs.ts'
+import { findFreePort } from '../helpers/ports.ts'
 
 const cluster = await startCounters(
   { nodes: 1, config: { binsettings: ['resident=true', 'budget=60000'], exectimeout: 300_000 } },

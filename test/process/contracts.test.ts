@@ -1,9 +1,9 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import type { Ledger } from '../../src/base/model/index.js'
-import { checkOneChain, isExecuted } from '../helpers/chain.js'
-import { Cluster } from '../helpers/cluster.js'
+import type { Ledger } from '../../src/base/model/index.ts'
+import { checkOneChain, isExecuted } from '../helpers/chain.ts'
+import { Cluster } from '../helpers/cluster.ts'
 
 describe('a contract that goes wrong', () => {
   it('voids every execution of a contract that is not deterministic, and the chain goes on', async () => {

@@ -1,14 +1,14 @@
 import { join } from 'node:path'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { type Chain, checkOneChain, inputsOf } from '../helpers/chain.js'
-import { onCleanup } from '../helpers/cleanup.js'
-import { Cluster } from '../helpers/cluster.js'
-import { expectNoDoubleVotes } from '../helpers/double-votes.js'
-import { IS_LONG } from '../helpers/long.js'
-import { readState } from '../helpers/state-files.js'
-import { Talker } from '../helpers/talker.js'
-import { PATIENCE_MS } from '../helpers/wait.js'
-import { warningsOf } from '../helpers/warnings.js'
+import { type Chain, checkOneChain, inputsOf } from '../helpers/chain.ts'
+import { onCleanup } from '../helpers/cleanup.ts'
+import { Cluster } from '../helpers/cluster.ts'
+import { expectNoDoubleVotes } from '../helpers/double-votes.ts'
+import { IS_LONG } from '../helpers/long.ts'
+import { readState } from '../helpers/state-files.ts'
+import { Talker } from '../helpers/talker.ts'
+import { PATIENCE_MS } from '../helpers/wait.ts'
+import { warningsOf } from '../helpers/warnings.ts'
 
 /** The notes in the state are those of the chain, each once; whatever was answered is among them. */
 function expectNotesKept(chain: Chain, talkers: Talker[]): void {

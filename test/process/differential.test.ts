@@ -1,10 +1,10 @@
 /** A short piece of `npm run differential`: one fixed visit to a pool of connections in WAL mode. */
 import { expect, it } from 'vitest'
-import { runTrial } from '../differential/run.js'
-import { drawVisit } from '../differential/visit.js'
-import { makeTempDir } from '../helpers/cluster.js'
-import { NEEDS_LINUX, NEEDS_PYTHON } from '../helpers/needs.js'
-import { Random } from '../sim/random.js'
+import { runTrial } from '../differential/run.ts'
+import { drawVisit } from '../differential/visit.ts'
+import { makeTempDir } from '../helpers/cluster.ts'
+import { NEEDS_LINUX, NEEDS_PYTHON } from '../helpers/needs.ts'
+import { Random } from '../sim/random.ts'
 
 const NEEDS = NEEDS_PYTHON.skip ? NEEDS_PYTHON : NEEDS_LINUX
 

@@ -2,11 +2,11 @@ import { execSync } from 'node:child_process'
 import { existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { callCli, callJson } from '../helpers/call-cli.js'
-import { Cluster } from '../helpers/cluster.js'
-import { skipFor } from '../helpers/needs.js'
-import { findSandboxLack } from '../helpers/sandbox-lack.js'
-import { writeTree } from '../helpers/trees.js'
+import { callCli, callJson } from '../helpers/call-cli.ts'
+import { Cluster } from '../helpers/cluster.ts'
+import { skipFor } from '../helpers/needs.ts'
+import { findSandboxLack } from '../helpers/sandbox-lack.ts'
+import { writeTree } from '../helpers/trees.ts'
 
 const sandboxLack = await findSandboxLack()
 const cluster = await Cluster.start({ contract: 'echo.sh', nodes: 2 })

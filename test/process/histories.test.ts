@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import { runHistory } from '../chaos/histories/run.js'
-import { describeFindings } from '../chaos/histories/totals.js'
-import { lackOf, VARIANTS, type Variant } from '../chaos/histories/variants.js'
-import { NEEDS_LINUX, skipFor } from '../helpers/needs.js'
+import { runHistory } from '../chaos/histories/run.ts'
+import { describeFindings } from '../chaos/histories/totals.ts'
+import { lackOf, VARIANTS, type Variant } from '../chaos/histories/variants.ts'
+import { NEEDS_LINUX, skipFor } from '../helpers/needs.ts'
 
 const server = VARIANTS.find(({ name }) => name === 'web-server') as Variant
 

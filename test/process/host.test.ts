@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { findFreeRow } from '../helpers/ports.js'
+import { findFreeRow } from '../helpers/ports.ts'
 
 const HOST_PROGRAM = fileURLToPath(new URL('../fixtures/host/host.mjs', import.meta.url))
 

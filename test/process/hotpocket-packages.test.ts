@@ -1,11 +1,11 @@
 import { join } from 'node:path'
 import { beforeAll, expect, it } from 'vitest'
-import { adminRequest } from '../../src/operator/admin-api/index.js'
-import { runCli } from '../helpers/cli.js'
-import { Cluster } from '../helpers/cluster.js'
-import { installScriptContract } from '../helpers/hotpocket-script.js'
-import { HotPocketUser } from '../helpers/hotpocket-user.js'
-import { findFreePort, HOST } from '../helpers/ports.js'
+import { adminRequest } from '../../src/operator/admin-api/index.ts'
+import { runCli } from '../helpers/cli.ts'
+import { Cluster } from '../helpers/cluster.ts'
+import { installScriptContract } from '../helpers/hotpocket-script.ts'
+import { HotPocketUser } from '../helpers/hotpocket-user.ts'
+import { findFreePort, HOST } from '../helpers/ports.ts'
 
 const hpport = await findFreePort()
 const url = `wss://${HOST}:${hpport}`

@@ -3,10 +3,10 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { describe, expect, it } from 'vitest'
-import { makeTempDir } from '../helpers/cluster.js'
-import { NEEDS_CC, NEEDS_LINUX } from '../helpers/needs.js'
-import { MAIN } from '../helpers/node-process.js'
-import { PATIENCE_MS } from '../helpers/wait.js'
+import { makeTempDir } from '../helpers/cluster.ts'
+import { NEEDS_CC, NEEDS_LINUX } from '../helpers/needs.ts'
+import { MAIN } from '../helpers/node-process.ts'
+import { PATIENCE_MS } from '../helpers/wait.ts'
 
 const run = promisify(execFile)
 

@@ -2,13 +2,13 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { openNetwork } from '../../src/cli/devnet/network.js'
-import { runCli, runJson } from '../helpers/cli.js'
-import { makeTempDir } from '../helpers/cluster.js'
-import { NEEDS_LINUX } from '../helpers/needs.js'
-import { editConfig, onFreePorts } from '../helpers/node-dir.js'
-import { findFreeRow } from '../helpers/ports.js'
-import { writeTree } from '../helpers/trees.js'
+import { openNetwork } from '../../src/cli/devnet/network.ts'
+import { runCli, runJson } from '../helpers/cli.ts'
+import { makeTempDir } from '../helpers/cluster.ts'
+import { NEEDS_LINUX } from '../helpers/needs.ts'
+import { editConfig, onFreePorts } from '../helpers/node-dir.ts'
+import { findFreeRow } from '../helpers/ports.ts'
+import { writeTree } from '../helpers/trees.ts'
 
 const FORBIDDEN = `#!/bin/sh
 [ "$1" = --version ] && exec echo bubblewrap 0.9.0

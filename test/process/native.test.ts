@@ -13,10 +13,10 @@ import {
 import { constants, homedir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { PREBUILT as HELPERS } from '../../src/adapters/stdio/prebuilt.js'
-import { decodeReport, encodeSetup } from '../../src/contract/launcher/protocol.js'
-import { makeTempDir } from '../helpers/cluster.js'
-import { needs } from '../helpers/needs.js'
+import { PREBUILT as HELPERS } from '../../src/adapters/stdio/prebuilt.ts'
+import { decodeReport, encodeSetup } from '../../src/contract/launcher/protocol.ts'
+import { makeTempDir } from '../helpers/cluster.ts'
+import { needs } from '../helpers/needs.ts'
 
 const PREBUILT = 'src/contract/native/prebuilt'
 const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'hp-p2p')

@@ -2,10 +2,10 @@
 import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { expect, it, onTestFinished } from 'vitest'
-import { HotPocketClient, QuorumClient } from '../../src/client/node.js'
-import { runCli } from '../helpers/cli.js'
-import { startCounters } from '../helpers/counter-cluster.js'
-import { NEEDS_PYTHON } from '../helpers/needs.js'
+import { HotPocketClient, QuorumClient } from '../../src/client/node.ts'
+import { runCli } from '../helpers/cli.ts'
+import { startCounters } from '../helpers/counter-cluster.ts'
+import { NEEDS_PYTHON } from '../helpers/needs.ts'
 
 const SLOW = { timeoutMs: 200_000 }
 /** The observer is cut off. Even a reader who accepts stale data must not go back in time. */

@@ -1,13 +1,13 @@
 /** A short piece of `npm run oracle`. */
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { ALLOWED } from '../differential/drawn/allowed.js'
-import { drawScene, OLD_FAULTS } from '../differential/drawn/draw.js'
-import { withOracle } from '../differential/drawn/run.js'
-import { makeTempDir } from '../helpers/cluster.js'
-import { NEEDS_PYTHON, skipFor } from '../helpers/needs.js'
-import { findTracingLack } from '../helpers/tracing-lack.js'
-import { Random } from '../sim/random.js'
+import { ALLOWED } from '../differential/drawn/allowed.ts'
+import { drawScene, OLD_FAULTS } from '../differential/drawn/draw.ts'
+import { withOracle } from '../differential/drawn/run.ts'
+import { makeTempDir } from '../helpers/cluster.ts'
+import { NEEDS_PYTHON, skipFor } from '../helpers/needs.ts'
+import { findTracingLack } from '../helpers/tracing-lack.ts'
+import { Random } from '../sim/random.ts'
 
 /** In the third, a declared read replaces a file by one of the same size and time. */
 const SEEDS = [2, 7, 884_702, ...OLD_FAULTS.map(({ seed }) => seed)]

@@ -5,11 +5,11 @@ import { chmodSync, readFileSync, statSync } from 'node:fs'
 import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { runJson } from '../helpers/cli.js'
-import { Cluster } from '../helpers/cluster.js'
-import { NEEDS_LINUX } from '../helpers/needs.js'
-import { MAIN } from '../helpers/node-process.js'
-import { HOST } from '../helpers/ports.js'
+import { runJson } from '../helpers/cli.ts'
+import { Cluster } from '../helpers/cluster.ts'
+import { NEEDS_LINUX } from '../helpers/needs.ts'
+import { MAIN } from '../helpers/node-process.ts'
+import { HOST } from '../helpers/ports.ts'
 
 const cluster = await Cluster.create({ contract: 'echo.sh', nodes: 1, config: { restrict: false } })
 const node = cluster.node(0)

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { expectReported, startArchive, tamper, waitUntilIdle } from '../helpers/archive.js'
+import { expectReported, startArchive, tamper, waitUntilIdle } from '../helpers/archive.ts'
 
 it('undoes and reports a change of state/ from outside, on the only validator of a new project', async () => {
   const { cluster, file } = await startArchive('resident', 1)

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest'
-import { OWN_BUILD } from '../chaos/build.js'
-import { KINDS } from '../fuzz/ports/conduct.js'
-import { type Effort, FULL_EFFORT, fuzzPorts } from '../fuzz/ports/run.js'
-import { makeTempDir } from '../helpers/cluster.js'
-import { IS_LONG } from '../helpers/long.js'
+import { OWN_BUILD } from '../chaos/build.ts'
+import { KINDS } from '../fuzz/ports/conduct.ts'
+import { type Effort, FULL_EFFORT, fuzzPorts } from '../fuzz/ports/run.ts'
+import { makeTempDir } from '../helpers/cluster.ts'
+import { IS_LONG } from '../helpers/long.ts'
 
 const SHORT_EFFORT: Effort = {
   callers: { mutate: 2, repeat: 1, fill: 1, stall: 1, crowd: 10 },

@@ -1,10 +1,10 @@
 /** The key `env` of contract.json. */
 import { describe, expect, it } from 'vitest'
-import { prepareProgram } from '../../src/cli/project/prepare.js'
-import { manifestHash } from '../../src/governance/programs/manifest.js'
-import { brief, openAdapted } from '../helpers/adapted.js'
-import { makeTempDir } from '../helpers/cluster.js'
-import { type Tree, writeTree } from '../helpers/trees.js'
+import { prepareProgram } from '../../src/cli/project/prepare.ts'
+import { manifestHash } from '../../src/governance/programs/manifest.ts'
+import { brief, openAdapted } from '../helpers/adapted.ts'
+import { makeTempDir } from '../helpers/cluster.ts'
+import { type Tree, writeTree } from '../helpers/trees.ts'
 
 const TEXT = 'a=b $HOME "ü"\nbin/x'
 const SHELL = { binary: '/bin/sh', binargs: ['bin/app.sh'] }

@@ -3,12 +3,12 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { WebSocket } from 'ws'
-import { createKeyPair } from '../../src/base/crypto/index.js'
-import { onCleanup } from '../helpers/cleanup.js'
-import { Cluster, makeTempDir } from '../helpers/cluster.js'
-import { NodeProcess } from '../helpers/node-process.js'
-import { findFreePort, HOST } from '../helpers/ports.js'
-import { waitUntil } from '../helpers/wait.js'
+import { createKeyPair } from '../../src/base/crypto/index.ts'
+import { onCleanup } from '../helpers/cleanup.ts'
+import { Cluster, makeTempDir } from '../helpers/cluster.ts'
+import { NodeProcess } from '../helpers/node-process.ts'
+import { findFreePort, HOST } from '../helpers/ports.ts'
+import { waitUntil } from '../helpers/wait.ts'
 
 const sample = JSON.parse(
   await readFile(new URL('../fixtures/prototype/handshake.json', import.meta.url), 'utf8')

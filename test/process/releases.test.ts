@@ -17,23 +17,23 @@ import {
   HotPocketClient,
   loadOrCreateKeyFile,
   verifyReceipt
-} from '../../src/client/node.js'
-import { unseal } from '../../src/client/seal.js'
-import { parseConfigText, readConfigText } from '../../src/config/index.js'
-import { adminRequest, type LedgerSummary, type NodeStatus } from '../../src/operator/admin-api/index.js'
-import { readBackupStatus } from '../../src/operator/backup/index.js'
-import { fillIn, readPlace, sendRequest, USER } from '../helpers/admin-questions.js'
-import { callCli, callJson } from '../helpers/call-cli.js'
-import { onCleanup } from '../helpers/cleanup.js'
-import { runCli, runJson } from '../helpers/cli.js'
-import { makeTempDir } from '../helpers/cluster.js'
-import { readEventStream } from '../helpers/event-stream.js'
-import { HotPocketUser } from '../helpers/hotpocket-user.js'
-import { IS_LONG } from '../helpers/long.js'
-import { skipFor } from '../helpers/needs.js'
-import { MAIN } from '../helpers/node-process.js'
-import { findFreeRow, HOST } from '../helpers/ports.js'
-import { needsLanguage } from '../helpers/projects.js'
+} from '../../src/client/node.ts'
+import { unseal } from '../../src/client/seal.ts'
+import { parseConfigText, readConfigText } from '../../src/config/index.ts'
+import { adminRequest, type LedgerSummary, type NodeStatus } from '../../src/operator/admin-api/index.ts'
+import { readBackupStatus } from '../../src/operator/backup/index.ts'
+import { fillIn, readPlace, sendRequest, USER } from '../helpers/admin-questions.ts'
+import { callCli, callJson } from '../helpers/call-cli.ts'
+import { onCleanup } from '../helpers/cleanup.ts'
+import { runCli, runJson } from '../helpers/cli.ts'
+import { makeTempDir } from '../helpers/cluster.ts'
+import { readEventStream } from '../helpers/event-stream.ts'
+import { HotPocketUser } from '../helpers/hotpocket-user.ts'
+import { IS_LONG } from '../helpers/long.ts'
+import { skipFor } from '../helpers/needs.ts'
+import { MAIN } from '../helpers/node-process.ts'
+import { findFreeRow, HOST } from '../helpers/ports.ts'
+import { needsLanguage } from '../helpers/projects.ts'
 import {
   askLateServer,
   askOverHttp,
@@ -50,9 +50,9 @@ import {
   STRAY,
   tellOutcome,
   unpackRelease
-} from '../helpers/release.js'
-import { listSetAside } from '../helpers/set-aside.js'
-import { NEEDS_CONDA } from '../helpers/sqlite-builds.js'
+} from '../helpers/release.ts'
+import { listSetAside } from '../helpers/set-aside.ts'
+import { NEEDS_CONDA } from '../helpers/sqlite-builds.ts'
 import {
   carryOver,
   expectCommandsToWork,
@@ -60,12 +60,12 @@ import {
   recoverProject,
   restoreLoneNode,
   startStored
-} from '../helpers/stored-data.js'
-import { findMissing } from '../helpers/surface.js'
-import { findTracingLack } from '../helpers/tracing-lack.js'
-import { User } from '../helpers/user.js'
-import { waitUntil } from '../helpers/wait.js'
-import { type Delivery, startReceiver } from '../helpers/webhook-receiver.js'
+} from '../helpers/stored-data.ts'
+import { findMissing } from '../helpers/surface.ts'
+import { findTracingLack } from '../helpers/tracing-lack.ts'
+import { User } from '../helpers/user.ts'
+import { waitUntil } from '../helpers/wait.ts'
+import { type Delivery, startReceiver } from '../helpers/webhook-receiver.ts'
 
 const PREVIOUS = listReleases().at(-1) as string
 

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import { prepareAdapted } from '../helpers/adapted.js'
-import { Cluster } from '../helpers/cluster.js'
-import { NEEDS_PYTHON, skipFor } from '../helpers/needs.js'
-import { findTracingLack } from '../helpers/tracing-lack.js'
+import { prepareAdapted } from '../helpers/adapted.ts'
+import { Cluster } from '../helpers/cluster.ts'
+import { NEEDS_PYTHON, skipFor } from '../helpers/needs.ts'
+import { findTracingLack } from '../helpers/tracing-lack.ts'
 
 /** Answers each path with its value in Python. `adapter_bytes` is all that the adapter has read, without its ended servers. */
 const APP = `

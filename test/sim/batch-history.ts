@@ -1,4 +1,4 @@
-import type { Hash, Ledger } from '../../src/base/model/index.js'
+import type { Hash, Ledger } from '../../src/base/model/index.ts'
 
 const LIFE_MS = 300_000
 

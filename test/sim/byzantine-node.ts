@@ -1,5 +1,5 @@
-import { configHashOf } from '../../src/base/codec/ledger.js'
-import { blake3Hex } from '../../src/base/crypto/index.js'
+import { configHashOf } from '../../src/base/codec/ledger.ts'
+import { blake3Hex } from '../../src/base/crypto/index.ts'
 import type {
   Attestation,
   Candidate,
@@ -10,10 +10,10 @@ import type {
   PublicKey,
   Vote,
   VoteSet
-} from '../../src/base/model/index.js'
-import type { ClosedLedger, Message, Peer } from './messages.js'
-import type { Random } from './random.js'
-import type { Scene } from './scene.js'
+} from '../../src/base/model/index.ts'
+import type { ClosedLedger, Message, Peer } from './messages.ts'
+import type { Random } from './random.ts'
+import type { Scene } from './scene.ts'
 
 /** How one Byzantine node lies; each is a probability for each occasion. */
 interface Habits {

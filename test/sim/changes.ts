@@ -1,7 +1,7 @@
-import type { ConfigApproval, ConsensusConfig, PublicKey } from '../../src/base/model/index.js'
-import { applyApprovals, isFulfilled } from '../../src/consensus/approvals.js'
-import { expectedQuorum } from './profile.js'
-import type { Random } from './random.js'
+import type { ConfigApproval, ConsensusConfig, PublicKey } from '../../src/base/model/index.ts'
+import { applyApprovals, isFulfilled } from '../../src/consensus/approvals.ts'
+import { expectedQuorum } from './profile.ts'
+import type { Random } from './random.ts'
 
 /** The last approvals that some operators may still have. */
 const HELD = 3

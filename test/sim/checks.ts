@@ -1,4 +1,4 @@
-import { configHashOf, EMPTY_OUTPUTS_ROOT } from '../../src/base/codec/ledger.js'
+import { configHashOf, EMPTY_OUTPUTS_ROOT } from '../../src/base/codec/ledger.ts'
 import type {
   AgreedResult,
   Attestation,
@@ -10,12 +10,12 @@ import type {
   Proposal,
   PublicKey,
   Vote
-} from '../../src/base/model/index.js'
-import type { Lock } from '../../src/consensus/events.js'
-import type { ClosedLedger, Signatures } from './messages.js'
-import { mayDropOutputs } from './own-outputs.js'
-import { expectedQuorum, type Profile } from './profile.js'
-import { SignedHistory } from './signed-history.js'
+} from '../../src/base/model/index.ts'
+import type { Lock } from '../../src/consensus/events.ts'
+import type { ClosedLedger, Signatures } from './messages.ts'
+import { mayDropOutputs } from './own-outputs.ts'
+import { expectedQuorum, type Profile } from './profile.ts'
+import { SignedHistory } from './signed-history.ts'
 
 export type ViolationKind =
   | 'fork'

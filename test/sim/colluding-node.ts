@@ -1,8 +1,8 @@
-import { blake3Hex } from '../../src/base/crypto/index.js'
-import type { ExecutionResult, Hash, Proposal, PublicKey, Vote } from '../../src/base/model/index.js'
-import type { ClosedLedger, Message, Peer } from './messages.js'
-import { expectedQuorum } from './profile.js'
-import type { Scene } from './scene.js'
+import { blake3Hex } from '../../src/base/crypto/index.ts'
+import type { ExecutionResult, Hash, Proposal, PublicKey, Vote } from '../../src/base/model/index.ts'
+import type { ClosedLedger, Message, Peer } from './messages.ts'
+import { expectedQuorum } from './profile.ts'
+import type { Scene } from './scene.ts'
 
 const FALSE_ROOT = blake3Hex(Buffer.from('false state'))
 const FALSE_OUTPUTS = blake3Hex(Buffer.from('false outputs'))

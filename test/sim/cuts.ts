@@ -1,6 +1,6 @@
-import type { Profile } from './profile.js'
-import { type Shrunk, shrinkRun } from './shrink.js'
-import { type Core, type Outcome, simulate } from './world.js'
+import type { Profile } from './profile.ts'
+import { type Shrunk, shrinkRun } from './shrink.ts'
+import { type Core, type Outcome, simulate } from './world.ts'
 
 /** What can be left out of a run, one after another, and how. */
 const CUTS: Partial<Profile>[] = [

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { genesisLedger } from '../../src/base/codec/ledger.js'
-import type { Ledger, PublicKey, Vote } from '../../src/base/model/index.js'
-import { tipOf } from '../../src/consensus/close-ledger.js'
-import { Consensus } from '../../src/consensus/consensus.js'
-import { makeConfig, SIGNERS } from '../unit/storage/ledger/chain.js'
-import { SIGNATURE } from './messages.js'
+import { genesisLedger } from '../../src/base/codec/ledger.ts'
+import type { Ledger, PublicKey, Vote } from '../../src/base/model/index.ts'
+import { tipOf } from '../../src/consensus/close-ledger.ts'
+import { Consensus } from '../../src/consensus/consensus.ts'
+import { makeConfig, SIGNERS } from '../unit/storage/ledger/chain.ts'
+import { SIGNATURE } from './messages.ts'
 
 const config = makeConfig(SIGNERS.slice(0, 4))
 const [self, b, c, leaver] = config.unl as [PublicKey, PublicKey, PublicKey, PublicKey]

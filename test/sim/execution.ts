@@ -1,8 +1,8 @@
-import { configHashOf, EMPTY_OUTPUTS_ROOT } from '../../src/base/codec/ledger.js'
-import { blake3Hex } from '../../src/base/crypto/index.js'
-import type { ExecutionResult, Ledger } from '../../src/base/model/index.js'
-import { answersOwnWay } from './own-outputs.js'
-import type { World } from './world.js'
+import { configHashOf, EMPTY_OUTPUTS_ROOT } from '../../src/base/codec/ledger.ts'
+import { blake3Hex } from '../../src/base/crypto/index.ts'
+import type { ExecutionResult, Ledger } from '../../src/base/model/index.ts'
+import { answersOwnWay } from './own-outputs.ts'
+import type { World } from './world.ts'
 
 /** A contract: the state after a ledger is a hash of the state before and of the inputs; every input is answered. */
 export function executeTruly(world: World, ledger: Ledger): ExecutionResult {

@@ -1,5 +1,5 @@
-import { LIMITS } from '../../src/base/codec/limits.js'
-import { blake3Hex } from '../../src/base/crypto/index.js'
+import { LIMITS } from '../../src/base/codec/limits.ts'
+import { blake3Hex } from '../../src/base/crypto/index.ts'
 import type {
   Candidate,
   ConfigApproval,
@@ -9,15 +9,15 @@ import type {
   ProposalUser,
   PublicKey,
   Vote
-} from '../../src/base/model/index.js'
-import type { JournalLoss } from '../../src/consensus/abstention.js'
-import { isFulfilled } from '../../src/consensus/approvals.js'
-import type { Consensus } from '../../src/consensus/consensus.js'
-import type { ConsensusEffect, ConsensusEvent, Journaled, Lock } from '../../src/consensus/events.js'
-import { execute } from './execution.js'
-import { idOf } from './ids.js'
-import { type ClosedLedger, type Message, type Peer, SIGNATURE } from './messages.js'
-import type { World } from './world.js'
+} from '../../src/base/model/index.ts'
+import type { JournalLoss } from '../../src/consensus/abstention.ts'
+import { isFulfilled } from '../../src/consensus/approvals.ts'
+import type { Consensus } from '../../src/consensus/consensus.ts'
+import type { ConsensusEffect, ConsensusEvent, Journaled, Lock } from '../../src/consensus/events.ts'
+import { execute } from './execution.ts'
+import { idOf } from './ids.ts'
+import { type ClosedLedger, type Message, type Peer, SIGNATURE } from './messages.ts'
+import type { World } from './world.ts'
 
 /** What a node has on its disk; survives crashes. */
 interface Disk {

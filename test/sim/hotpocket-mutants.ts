@@ -1,7 +1,7 @@
-import type { ViolationKind } from './checks.js'
-import type { Mutant } from './mutants.js'
-import { mayDropOutputs } from './own-outputs.js'
-import type { Replacement } from './replacements.js'
+import type { ViolationKind } from './checks.ts'
+import type { Mutant } from './mutants.ts'
+import { mayDropOutputs } from './own-outputs.ts'
+import type { Replacement } from './replacements.ts'
 
 function mutant(name: string, expected: ViolationKind[], replacement: Replacement, firstSeed = 1): Mutant {
   const needs: Mutant['needs'] = ({ config }) => config.interface === 'hotpocket'

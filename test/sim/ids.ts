@@ -1,6 +1,6 @@
-import { blake3Hex } from '../../src/base/crypto/index.js'
-import type { Hash } from '../../src/base/model/index.js'
-import { BoundedMap } from '../../src/base/util/collections/index.js'
+import { blake3Hex } from '../../src/base/crypto/index.ts'
+import type { Hash } from '../../src/base/model/index.ts'
+import { BoundedMap } from '../../src/base/util/collections/index.ts'
 
 const known = new BoundedMap<string, Hash>(20_000)
 

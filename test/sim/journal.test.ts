@@ -1,8 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
-import { Journal, JournalError } from '../../src/engine/replication/driver/journal.js'
-import { Random } from './random.js'
-import { SimDisk } from './sim-disk.js'
+import { Journal, JournalError } from '../../src/engine/replication/driver/journal.ts'
+import { Random } from './random.ts'
+import { SimDisk } from './sim-disk.ts'
 
 describe('a journal on a disk that forgets', () => {
   const networkId = 'aa'.repeat(32)

@@ -1,6 +1,6 @@
 import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { ROOT } from './bundle.js'
+import { ROOT } from './bundle.ts'
 
 /** The seed, or the full name of the test, that catches a mutant. */
 export type Killer = number | string

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { PacedNet } from './paced-net.js'
+import { PacedNet } from './paced-net.ts'
 
 // A node takes its messages one after another, so the last ones of a large network wait long.
 test.each([

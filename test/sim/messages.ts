@@ -8,7 +8,7 @@ import type {
   PublicKey,
   Vote,
   VoteKind
-} from '../../src/base/model/index.js'
+} from '../../src/base/model/index.ts'
 
 export type Message =
   | { type: 'proposal'; proposal: Proposal }

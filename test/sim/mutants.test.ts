@@ -1,11 +1,11 @@
 import { transform } from 'esbuild'
 import { describe, expect, test } from 'vitest'
-import { importBundled } from './bundle.js'
-import { applyReplacements } from './replacements.js'
-import { UNIT_MUTANTS } from './unit-mutants.js'
-import { WHOLE_MUTANTS } from './whole/whole-mutants.js'
+import { importBundled } from './bundle.ts'
+import { applyReplacements } from './replacements.ts'
+import { UNIT_MUTANTS } from './unit-mutants.ts'
+import { WHOLE_MUTANTS } from './whole/whole-mutants.ts'
 
-const { MUTANTS } = await importBundled<typeof import('./index.js')>('test/sim/index.ts')
+const { MUTANTS } = await importBundled<typeof import('./index.ts')>('test/sim/index.ts')
 
 describe('mutants of the core', () => {
   test('what they replace is there once', () => {

@@ -1,7 +1,7 @@
-import type { Clock } from './clock.js'
-import type { Message, Peer } from './messages.js'
-import type { Profile } from './profile.js'
-import type { Random } from './random.js'
+import type { Clock } from './clock.ts'
+import type { Message, Peer } from './messages.ts'
+import type { Profile } from './profile.ts'
+import type { Random } from './random.ts'
 
 /** Links between nodes that lose, delay, reorder, repeat and cut, each direction for itself. */
 export class Network {

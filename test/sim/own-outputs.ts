@@ -1,5 +1,5 @@
-import type { ConsensusConfig } from '../../src/base/model/index.js'
-import { Random } from './random.js'
+import type { ConsensusConfig } from '../../src/base/model/index.ts'
+import { Random } from './random.ts'
 
 /** Kept apart from the code under test on purpose: it is what that is checked against. */
 export function mayDropOutputs(config: ConsensusConfig): boolean {

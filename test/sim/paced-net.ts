@@ -1,9 +1,9 @@
-import type { ConsensusConfig, PublicKey } from '../../src/base/model/index.js'
-import { Consensus } from '../../src/consensus/consensus.js'
-import type { ConsensusEffect, ConsensusEvent } from '../../src/consensus/events.js'
-import { hashOf, makeConfig, makeProposal, RESULT, TIP } from '../unit/consensus/helpers.js'
-import { Clock } from './clock.js'
-import { Random } from './random.js'
+import type { ConsensusConfig, PublicKey } from '../../src/base/model/index.ts'
+import { Consensus } from '../../src/consensus/consensus.ts'
+import type { ConsensusEffect, ConsensusEvent } from '../../src/consensus/events.ts'
+import { hashOf, makeConfig, makeProposal, RESULT, TIP } from '../unit/consensus/helpers.ts'
+import { Clock } from './clock.ts'
+import { Random } from './random.ts'
 
 export const EXECUTION_MS = 100
 const ANSWER = { ...RESULT, outputsRoot: hashOf('answer') }

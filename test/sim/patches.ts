@@ -1,7 +1,7 @@
-import type { ConfigApproval, ConsensusConfig } from '../../src/base/model/index.js'
-import { applyApprovals } from '../../src/consensus/approvals.js'
-import type { Changes } from './changes.js'
-import type { Random } from './random.js'
+import type { ConfigApproval, ConsensusConfig } from '../../src/base/model/index.ts'
+import { applyApprovals } from '../../src/consensus/approvals.ts'
+import type { Changes } from './changes.ts'
+import type { Random } from './random.ts'
 
 /** What the contract of a run writes to patch.cfg. The first execution of a ledger decides for all others. */
 export class Patches {

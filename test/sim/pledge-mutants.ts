@@ -1,4 +1,4 @@
-import type { Mutant } from './mutants.js'
+import type { Mutant } from './mutants.ts'
 
 const inPledgeHunt: Pick<Mutant, 'firstSeed' | 'seedsMax' | 'needs'> = {
   firstSeed: 1,

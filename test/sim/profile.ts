@@ -1,8 +1,8 @@
-import type { ConsensusConfig, PublicKey } from '../../src/base/model/index.js'
-import { WIRE } from '../../src/base/model/wire.js'
-import { idOf } from './ids.js'
-import { deriveRandom } from './own-outputs.js'
-import type { Random } from './random.js'
+import type { ConsensusConfig, PublicKey } from '../../src/base/model/index.ts'
+import { WIRE } from '../../src/base/model/wire.ts'
+import { idOf } from './ids.ts'
+import { deriveRandom } from './own-outputs.ts'
+import type { Random } from './random.ts'
 
 const YEAR_MS = 365 * 86_400_000
 

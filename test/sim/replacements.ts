@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { ROOT } from './bundle.js'
+import { ROOT } from './bundle.ts'
 
 export interface Replacement {
   file: string

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { voteBytes } from '../../src/base/codec/index.js'
+import { voteBytes } from '../../src/base/codec/index.ts'
 
 test('every part of a vote is signed', () => {
   const vote = { seq: 3, round: 2, kind: 'precommit', hash: '0a'.repeat(32) } as const

@@ -1,4 +1,4 @@
-import type { Mutant } from './mutants.js'
+import type { Mutant } from './mutants.ts'
 
 /** Further faults in the core, each of one line. */
 export const RULE_MUTANTS: Mutant[] = [

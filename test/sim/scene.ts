@@ -6,11 +6,11 @@ import type {
   ProposalInput,
   ProposalUser,
   Vote
-} from '../../src/base/model/index.js'
-import type { LedgerTip } from '../../src/consensus/close-ledger.js'
-import type { Clock } from './clock.js'
-import type { ClosedLedger, Message } from './messages.js'
-import type { Random } from './random.js'
+} from '../../src/base/model/index.ts'
+import type { LedgerTip } from '../../src/consensus/close-ledger.ts'
+import type { Clock } from './clock.ts'
+import type { ClosedLedger, Message } from './messages.ts'
+import type { Random } from './random.ts'
 
 /** What Byzantine nodes know of the world that they live in, and what they can do there: each signs with its own key. */
 export interface Scene {

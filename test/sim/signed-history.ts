@@ -1,4 +1,4 @@
-import type { Ledger, PublicKey } from '../../src/base/model/index.js'
+import type { Ledger, PublicKey } from '../../src/base/model/index.ts'
 
 /** Judges signed inputs apart from the code under test. It remembers every nonce for ever, where nodes keep a window. */
 export class SignedHistory {

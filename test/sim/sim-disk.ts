@@ -1,5 +1,5 @@
-import type { JournalFile } from '../../src/engine/replication/driver/journal.js'
-import type { Random } from './random.js'
+import type { JournalFile } from '../../src/engine/replication/driver/journal.ts'
+import type { Random } from './random.ts'
 
 /** A file on a disk that forgets: what was not synced may be lost in a power cut, or be there in part. */
 export class SimDisk {

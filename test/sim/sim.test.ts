@@ -1,13 +1,13 @@
 import { describe, expect, test } from 'vitest'
-import { quorumOf } from '../../src/consensus/quorum.js'
-import { IS_LONG } from '../helpers/long.js'
-import { importBundled } from './bundle.js'
-import { MARKS, type Mark } from './marks.js'
-import type { Mutant } from './mutants.js'
-import { Random } from './random.js'
+import { quorumOf } from '../../src/consensus/quorum.ts'
+import { IS_LONG } from '../helpers/long.ts'
+import { importBundled } from './bundle.ts'
+import { MARKS, type Mark } from './marks.ts'
+import type { Mutant } from './mutants.ts'
+import { Random } from './random.ts'
 
 const { CORE, drawProfile, expectedQuorum, hunt, loadMutant, MUTANTS, shrink, simulate } =
-  await importBundled<typeof import('./index.js')>('test/sim/index.ts')
+  await importBundled<typeof import('./index.ts')>('test/sim/index.ts')
 
 const ALL_PIECES = 6
 const PIECES = IS_LONG ? ALL_PIECES : 2

@@ -1,8 +1,8 @@
-import { blake3Hex } from '../../src/base/crypto/index.js'
-import type { Hash, Proposal, PublicKey, Vote } from '../../src/base/model/index.js'
-import type { Plot } from './colluding-node.js'
-import type { ClosedLedger, Message, Peer } from './messages.js'
-import type { Scene } from './scene.js'
+import { blake3Hex } from '../../src/base/crypto/index.ts'
+import type { Hash, Proposal, PublicKey, Vote } from '../../src/base/model/index.ts'
+import type { Plot } from './colluding-node.ts'
+import type { ClosedLedger, Message, Peer } from './messages.ts'
+import type { Scene } from './scene.ts'
 
 /** Votes for this hash count as dissent from every ledger. */
 const DECOY = blake3Hex(Buffer.from('decoy'))

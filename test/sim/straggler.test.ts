@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { EXECUTION_MS, PacedNet } from './paced-net.js'
+import { EXECUTION_MS, PacedNet } from './paced-net.ts'
 
 test.each([300, 1000, 2000])(
   'a validator that is %i ms behind with its execution gets into a busy network again',

@@ -1,7 +1,7 @@
-import { COLLECT_MUTANTS } from './collect-mutants.js'
-import type { Replacement } from './replacements.js'
-import { PROGRESS_MUTANTS } from './scenes/mutants.js'
-import { TRUST_MUTANTS } from './trust-mutants.js'
+import { COLLECT_MUTANTS } from './collect-mutants.ts'
+import type { Replacement } from './replacements.ts'
+import { PROGRESS_MUTANTS } from './scenes/mutants.ts'
+import { TRUST_MUTANTS } from './trust-mutants.ts'
 
 /** A deliberate fault outside of the consensus core, with the test file that must fail because of it. */
 export interface UnitMutant {

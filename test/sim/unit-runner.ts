@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Vitest } from 'vitest/node'
-import { ROOT } from './bundle.js'
-import { applyReplacements, type Replacement } from './replacements.js'
+import { ROOT } from './bundle.ts'
+import { applyReplacements, type Replacement } from './replacements.ts'
 
 /** Stands for a failure outside of any test, as in a hook. */
 export const UNNAMED = 'the tests'

@@ -1,9 +1,9 @@
-import { blake3Hex } from '../../src/base/crypto/index.js'
-import { proposalHash } from './honest-node.js'
-import { SIGNATURE } from './messages.js'
-import { mayDropOutputs } from './own-outputs.js'
-import type { Scene } from './scene.js'
-import type { World } from './world.js'
+import { blake3Hex } from '../../src/base/crypto/index.ts'
+import { proposalHash } from './honest-node.ts'
+import { SIGNATURE } from './messages.ts'
+import { mayDropOutputs } from './own-outputs.ts'
+import type { Scene } from './scene.ts'
+import type { World } from './world.ts'
 
 /** What Byzantine nodes know of a simulated world. */
 export function createScene(world: World): Scene {

@@ -1,11 +1,11 @@
 import { beforeAll, describe, expect, it } from 'vitest'
-import type { PeerRow } from '../../src/operator/admin-api/index.js'
-import { checkOneChain } from '../helpers/chain.js'
-import { runJson } from '../helpers/cli.js'
-import { Cluster } from '../helpers/cluster.js'
-import { HotPocketUser } from '../helpers/hotpocket-user.js'
-import { editConfig } from '../helpers/node-dir.js'
-import { findFreePort, HOST } from '../helpers/ports.js'
+import type { PeerRow } from '../../src/operator/admin-api/index.ts'
+import { checkOneChain } from '../helpers/chain.ts'
+import { runJson } from '../helpers/cli.ts'
+import { Cluster } from '../helpers/cluster.ts'
+import { HotPocketUser } from '../helpers/hotpocket-user.ts'
+import { editConfig } from '../helpers/node-dir.ts'
+import { findFreePort, HOST } from '../helpers/ports.ts'
 
 const cluster = await Cluster.create({ contract: 'counter' })
 const hpport = await findFreePort()

@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest'
-import { importBundled } from '../sim/bundle.js'
+import { importBundled } from '../sim/bundle.ts'
 
 /** test/sim runs the seeds from 1, and many more of them. */
 const FIRST_SEED = 5001
 const seeds = (count: number): number[] => Array.from({ length: count }, (_, index) => FIRST_SEED + index)
 
 it('the simulated core keeps every invariant', { timeout: 120_000 }, async () => {
-  const { CORE, simulate } = await importBundled<typeof import('../sim/index.js')>('test/sim/index.ts')
+  const { CORE, simulate } = await importBundled<typeof import('../sim/index.ts')>('test/sim/index.ts')
   let ledgers = 0
   for (const seed of seeds(10)) {
     const outcome = simulate(CORE, seed)
@@ -18,7 +18,7 @@ it('the simulated core keeps every invariant', { timeout: 120_000 }, async () =>
 
 it('simulated whole nodes keep every invariant and heal', { timeout: 120_000 }, async () => {
   const { loadProgram, simulateWhole } =
-    await importBundled<typeof import('../sim/whole/index.js')>('test/sim/whole/index.ts')
+    await importBundled<typeof import('../sim/whole/index.ts')>('test/sim/whole/index.ts')
   const program = await loadProgram()
   for (const seed of seeds(1)) {
     const { violation, ledgers, healingMs } = await simulateWhole(program, seed)

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { drawArrivals, offer } from '../../scripts/bench/bank/arrivals.js'
-import type { User } from '../../scripts/bench/rival/cluster.js'
+import { drawArrivals, offer } from '../../scripts/bench/bank/arrivals.ts'
+import type { User } from '../../scripts/bench/rival/cluster.ts'
 
 describe('random arrivals', () => {
   it('follow from their seed', () => {

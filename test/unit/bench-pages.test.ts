@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { drawChart } from '../../scripts/bench/bank/chart.js'
-import { type PAGES, withResults } from '../../scripts/bench/bank/pages.js'
-import { formatRatio } from '../../scripts/bench/bank/report.js'
-import { formatStart, parseStarts, type Start } from '../../scripts/bench/bank/results.js'
-import { MAIN_ROWS, rowOf } from '../../scripts/bench/bank/rows.js'
+import { drawChart } from '../../scripts/bench/bank/chart.ts'
+import { type PAGES, withResults } from '../../scripts/bench/bank/pages.ts'
+import { formatRatio } from '../../scripts/bench/bank/report.ts'
+import { formatStart, parseStarts, type Start } from '../../scripts/bench/bank/results.ts'
+import { MAIN_ROWS, rowOf } from '../../scripts/bench/bank/rows.ts'
 
 const build = { version: '0.7.0', digest: 'a' }
 const setup = {

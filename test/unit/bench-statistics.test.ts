@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { compare, figureOf, orderOf } from '../../scripts/bench/bank/statistics.js'
-import { Random } from '../sim/random.js'
+import { compare, figureOf, orderOf } from '../../scripts/bench/bank/statistics.ts'
+import { Random } from '../sim/random.ts'
 
 /** Pairs of starts on a machine whose speed varies threefold, and of which each network is by chance up to 15 % off. */
 function simulate(experiments: number, starts: number, trueRatio: number) {

@@ -4,7 +4,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { linesWith } from '../helpers/container-guide.js'
+import { linesWith } from '../helpers/container-guide.ts'
 
 it.for([
   ['nothing', 'node1 node2 node3 node4 all'],

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
-import { readHeader } from '../../scripts/reference/contracts/c.js'
-import { describeGo, readGo } from '../../scripts/reference/contracts/go.js'
-import { checkPythonNames } from '../../scripts/reference/contracts/python.js'
-import { readRust } from '../../scripts/reference/contracts/rust.js'
+import { readHeader } from '../../scripts/reference/contracts/c.ts'
+import { describeGo, readGo } from '../../scripts/reference/contracts/go.ts'
+import { checkPythonNames } from '../../scripts/reference/contracts/python.ts'
+import { readRust } from '../../scripts/reference/contracts/rust.ts'
 
 const GO = `package hp
 

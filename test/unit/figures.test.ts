@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { drawChart } from '../../scripts/bench/bank/chart.js'
-import { CHART_FILE, RESULTS_FILE, withResults } from '../../scripts/bench/bank/pages.js'
-import { parseStarts } from '../../scripts/bench/bank/results.js'
+import { drawChart } from '../../scripts/bench/bank/chart.ts'
+import { CHART_FILE, RESULTS_FILE, withResults } from '../../scripts/bench/bank/pages.ts'
+import { parseStarts } from '../../scripts/bench/bank/results.ts'
 
 const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
 /** A number with a unit, a ratio, or a count of thousands. */

@@ -1,8 +1,8 @@
 /** Keeps the tables in docs/development/guarantees.md in step with the guarantees and with the tests that it names. */
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { titlesIn } from '../helpers/test-titles.js'
-import { tierOf } from '../helpers/tiers.js'
+import { titlesIn } from '../helpers/test-titles.ts'
+import { tierOf } from '../helpers/tiers.ts'
 
 const urlOf = (path: string): URL => new URL(`../../${path}`, import.meta.url)
 const read = (path: string): string => readFileSync(urlOf(path), 'utf8')

@@ -1,7 +1,7 @@
 /** Keeps the unreported faults of docs/development/patches.md in step with the lock file and with their tests. */
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { titlesIn } from '../helpers/test-titles.js'
+import { titlesIn } from '../helpers/test-titles.ts'
 
 const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
 

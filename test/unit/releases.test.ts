@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest'
-import { fromRecoveryPhrase, verifyReceipt } from '../../src/client/node.js'
-import { checkReceipt } from '../../src/client/receipts/verify.js'
-import { unseal } from '../../src/client/seal.js'
-import { CONFIG_KEYS, type ConfigKey } from '../../src/config/index.js'
-import { USER } from '../helpers/admin-questions.js'
-import { listReleases, readReleaseFile, readReleaseSample, readReleaseSurface } from '../helpers/release.js'
-import { REMOVED } from '../helpers/removed-surface.js'
-import { readSurface } from '../helpers/surface.js'
+import { fromRecoveryPhrase, verifyReceipt } from '../../src/client/node.ts'
+import { checkReceipt } from '../../src/client/receipts/verify.ts'
+import { unseal } from '../../src/client/seal.ts'
+import { CONFIG_KEYS, type ConfigKey } from '../../src/config/index.ts'
+import { USER } from '../helpers/admin-questions.ts'
+import { listReleases, readReleaseFile, readReleaseSample, readReleaseSurface } from '../helpers/release.ts'
+import { REMOVED } from '../helpers/removed-surface.ts'
+import { readSurface } from '../helpers/surface.ts'
 
 const current = readSurface()
 

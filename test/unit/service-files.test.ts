@@ -3,9 +3,9 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { findCommented, findResticLack, fitBackupUnit, parseBackupUnit } from '../../src/cli/service/backups.js'
-import { readBackupStatus } from '../../src/operator/backup/record.js'
-import { NEEDS_LINUX, needs } from '../helpers/needs.js'
+import { findCommented, findResticLack, fitBackupUnit, parseBackupUnit } from '../../src/cli/service/backups.ts'
+import { readBackupStatus } from '../../src/operator/backup/record.ts'
+import { NEEDS_LINUX, needs } from '../helpers/needs.ts'
 
 const analyze = (...args: string[]) => spawnSync('systemd-analyze', args, { encoding: 'utf8' })
 const NEEDS_SYSTEMD = needs('systemd-analyze 250 or later', analyze('--help').stdout?.includes('--offline') === true)

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { findUnexpected, patternOf, summarise } from '../helpers/skip-report.js'
-import { tierOf } from '../helpers/tiers.js'
+import { findUnexpected, patternOf, summarise } from '../helpers/skip-report.ts'
+import { tierOf } from '../helpers/tiers.ts'
 
 it.each([
   ['test/unit/new/a.test.ts', 'quick'],

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { judge } from '../../scripts/wallet/check.js'
+import { judge } from '../../scripts/wallet/check.ts'
 
 function toShare(text: string) {
   const [payment, number, signer] = text.split(' ') as [string, string, string]

@@ -7,9 +7,9 @@ import { promisify } from 'node:util'
 import { contractPaths, loadConfig } from '../../../dist/config/index.js'
 import { createGenesis } from '../../../dist/engine/peers/genesis.js'
 import { withStateStore } from '../../../dist/engine/replication/stopped.js'
-import { MAIN } from '../../../test/helpers/node-process.js'
-import { type HistoryFacts, writeHistory } from './history.js'
-import { ThrowawaySigner } from './throwaway-signer.js'
+import { MAIN } from '../../../test/helpers/node-process.ts'
+import { type HistoryFacts, writeHistory } from './history.ts'
+import { ThrowawaySigner } from './throwaway-signer.ts'
 
 /** Raise this when the generated data changes, so that cached nodes are made again. */
 const EDITION = 1

@@ -22,7 +22,7 @@ import { KEYS } from '../../../dist/storage/ledger/keys.js'
 import type { WriteOp } from '../../../dist/storage/ledger/leveldb/db.js'
 import { LedgerStore } from '../../../dist/storage/ledger/store.js'
 import { appendOps } from '../../../dist/storage/ledger/writing.js'
-import { ThrowawaySigner } from './throwaway-signer.js'
+import { ThrowawaySigner } from './throwaway-signer.ts'
 
 /** The pace of a network with 1,000 requests a day. */
 const LEDGER_MS = 22_000

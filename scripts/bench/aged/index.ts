@@ -4,11 +4,11 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { homedir, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { messageOf } from '../../../dist/base/util/thrown.js'
-import { MAIN } from '../../../test/helpers/node-process.js'
-import { parseOptions, readCount, refuse } from '../../options.js'
-import { obtainFixture, type Size } from './fixture.js'
-import { measureRow, type Outcome, ROWS, type RowName } from './rows.js'
-import { Scene } from './scene.js'
+import { MAIN } from '../../../test/helpers/node-process.ts'
+import { parseOptions, readCount, refuse } from '../../options.ts'
+import { obtainFixture, type Size } from './fixture.ts'
+import { measureRow, type Outcome, ROWS, type RowName } from './rows.ts'
+import { Scene } from './scene.ts'
 
 const NAMES = Object.keys(ROWS)
 const USAGE = `usage: npm run bench aged -- [options]

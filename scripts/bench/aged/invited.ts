@@ -1,10 +1,10 @@
 /** The rows in which an invited node becomes the second validator. Their clocks start with `join`. */
 
 import type { NodeStatus } from '../../../dist/operator/admin-api/index.js'
-import { waitUntil } from '../../../test/helpers/wait.js'
-import { startCpuClock } from '../processes.js'
-import { startChildrenClock } from './meter.js'
-import { PATIENCE_MS, type Row, type Scene, whenSynced } from './scene.js'
+import { waitUntil } from '../../../test/helpers/wait.ts'
+import { startCpuClock } from '../processes.ts'
+import { startChildrenClock } from './meter.ts'
+import { PATIENCE_MS, type Row, type Scene, whenSynced } from './scene.ts'
 
 const NAME = 'invited'
 /** The warm-up keeps the first period from paying for the compiler. */

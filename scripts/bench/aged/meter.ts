@@ -1,7 +1,7 @@
 /** Measures all processes that the benchmark has started, without the benchmark itself. */
 import { readFileSync } from 'node:fs'
 import { listDescendants } from '../../../dist/contract/process/process-tree.js'
-import { startCpuClock } from '../processes.js'
+import { startCpuClock } from '../processes.ts'
 
 const SAMPLE_MS = 500
 

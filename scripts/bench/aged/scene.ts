@@ -5,10 +5,10 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { HotPocketClient } from '../../../dist/client/node.js'
 import type { NodeStatus } from '../../../dist/operator/admin-api/index.js'
-import { NodeProcess } from '../../../test/helpers/node-process.js'
-import { findFreePort, HOST } from '../../../test/helpers/ports.js'
-import { waitUntil } from '../../../test/helpers/wait.js'
-import { configure, type Facts, readFacts } from './fixture.js'
+import { NodeProcess } from '../../../test/helpers/node-process.ts'
+import { findFreePort, HOST } from '../../../test/helpers/ports.ts'
+import { waitUntil } from '../../../test/helpers/wait.ts'
+import { configure, type Facts, readFacts } from './fixture.ts'
 
 export const PATIENCE_MS = 12 * 3_600_000
 const REQUEST_TIMEOUT_MS = 280_000

@@ -1,7 +1,7 @@
 /** Requests that arrive at random, however many are unanswered. */
 import { setTimeout as delay } from 'node:timers/promises'
-import { Random } from '../../../test/sim/random.js'
-import type { User } from '../rival/cluster.js'
+import { Random } from '../../../test/sim/random.ts'
+import type { User } from '../rival/cluster.ts'
 
 /** The times of a Poisson process within `ms`, in ms from its start. */
 export function drawArrivals(seed: number, perSecond: number, ms: number): number[] {

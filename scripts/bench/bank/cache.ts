@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { FIRST_BALANCE } from '../../../test/helpers/bank.js'
+import { FIRST_BALANCE } from '../../../test/helpers/bank.ts'
 
 const COMETBFT_VERSION = 'v0.40.1'
 const POCKETBASE_VERSION = 'v0.36.0'

@@ -1,8 +1,8 @@
 /** Draws the main rows of the bank benchmark as bars, in SVG. A dot marks the figure of each start. */
-import { requirePublishable } from './pages.js'
-import { formatFigure } from './report.js'
-import { figuresOf, type Start, SUBJECT } from './results.js'
-import { type RowName, rowOf } from './rows.js'
+import { requirePublishable } from './pages.ts'
+import { formatFigure } from './report.ts'
+import { figuresOf, type Start, SUBJECT } from './results.ts'
+import { type RowName, rowOf } from './rows.ts'
 
 const PANELS: [RowName, string][] = [
   ['rate', 'Transfers/s, in batches'],

@@ -3,10 +3,10 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { PACKAGE_DIR } from '../../../dist/base/util/package.js'
-import { type BankName, Books, writeBank } from '../../../test/helpers/bank.js'
-import { type Cluster, connectInTurn, localAddressOf, type Site, type User, userOf } from '../rival/cluster.js'
-import { createDevnet } from '../rival/hp.js'
-import { type Call, connectHttpUsers } from '../rival/http-users.js'
+import { type BankName, Books, writeBank } from '../../../test/helpers/bank.ts'
+import { type Cluster, connectInTurn, localAddressOf, type Site, type User, userOf } from '../rival/cluster.ts'
+import { createDevnet } from '../rival/hp.ts'
+import { type Call, connectHttpUsers } from '../rival/http-users.ts'
 
 type Library = typeof import('../../../dist/client/node.js')
 type Client = Awaited<ReturnType<Library['HotPocketClient']['connect']>>

@@ -3,11 +3,11 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { createKeyPair, Signer } from '../../../dist/base/crypto/index.js'
-import { Books, type Teller } from '../../../test/helpers/bank.js'
-import { type Cluster, type Site, type User, userOf } from '../rival/cluster.js'
-import { type Application, createCometNetwork } from '../rival/comet.js'
-import { type Caller, connectCrowd, connectHttpCrowd } from '../rival/comet-rpc.js'
-import { PAGES_AT_ONCE } from './cluster.js'
+import { Books, type Teller } from '../../../test/helpers/bank.ts'
+import { type Cluster, type Site, type User, userOf } from '../rival/cluster.ts'
+import { type Application, createCometNetwork } from '../rival/comet.ts'
+import { type Caller, connectCrowd, connectHttpCrowd } from '../rival/comet-rpc.ts'
+import { PAGES_AT_ONCE } from './cluster.ts'
 
 export interface CometBankOptions {
   /** The programs of the node and of the application. */

@@ -12,9 +12,9 @@ import { once, setMaxListeners } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Cluster, Site, System } from '../rival/cluster.js'
-import { Loads } from '../rival/loads.js'
-import { orderOf, type Reading } from './statistics.js'
+import type { Cluster, Site, System } from '../rival/cluster.ts'
+import { Loads } from '../rival/loads.ts'
+import { orderOf, type Reading } from './statistics.ts'
 
 /** A network that needs longer to start, or for a turn, is stuck. */
 const STEP_MAX_MS = 300_000

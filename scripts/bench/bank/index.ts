@@ -5,15 +5,15 @@ import { isBuiltin } from 'node:module'
 import { availableParallelism, cpus, homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { PACKAGE_DIR } from '../../../dist/base/util/package.js'
-import { parseOptions, readCount, refuse } from '../../options.js'
-import type { System } from '../rival/cluster.js'
-import { createCometCluster } from '../rival/comet.js'
-import { prepareProcess, readBuild, readList, readScale } from '../rival/series.js'
-import { SPARING_NODES_MIN } from '../rival/turn.js'
-import { Cache } from './cache.js'
-import { createBankCluster } from './cluster.js'
-import { createCometBank } from './comet.js'
-import { formatReport } from './report.js'
+import { parseOptions, readCount, refuse } from '../../options.ts'
+import type { System } from '../rival/cluster.ts'
+import { createCometCluster } from '../rival/comet.ts'
+import { prepareProcess, readBuild, readList, readScale } from '../rival/series.ts'
+import { SPARING_NODES_MIN } from '../rival/turn.ts'
+import { Cache } from './cache.ts'
+import { createBankCluster } from './cluster.ts'
+import { createCometBank } from './comet.ts'
+import { formatReport } from './report.ts'
 import {
   BEFORE,
   CONTROL,
@@ -25,10 +25,10 @@ import {
   STARTS_MIN,
   type Start,
   SUBJECT
-} from './results.js'
-import { RETURN } from './return.js'
-import { DELAY_MS, MAIN_ROWS, RIVALS, type Rival, ROW_NAMES, type RowName, rowOf, type Scene } from './rows.js'
-import { measureStart, type Plan } from './start.js'
+} from './results.ts'
+import { RETURN } from './return.ts'
+import { DELAY_MS, MAIN_ROWS, RIVALS, type Rival, ROW_NAMES, type RowName, rowOf, type Scene } from './rows.ts'
+import { measureStart, type Plan } from './start.ts'
 
 const LIBRARIES = ['node', 'go', 'python'] as const
 /** A run ends once so many of its starts have failed. */

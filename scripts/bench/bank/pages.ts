@@ -1,5 +1,5 @@
 /** Writes the comparison of the README and of docs/figures.md, with every sentence that depends on the results. */
-import { formatRatio, formatTable, formatWithUnit, rounded } from './report.js'
+import { formatRatio, formatTable, formatWithUnit, rounded } from './report.ts'
 import {
   BEFORE,
   CONTROL,
@@ -10,10 +10,10 @@ import {
   SUBJECT,
   type Summary,
   summarise
-} from './results.js'
-import { RETURN } from './return.js'
-import { DELAY_MS, MAIN_ROWS, NEAR_MS, type RowName, rowOf } from './rows.js'
-import type { Ratio } from './statistics.js'
+} from './results.ts'
+import { RETURN } from './return.ts'
+import { DELAY_MS, MAIN_ROWS, NEAR_MS, type RowName, rowOf } from './rows.ts'
+import type { Ratio } from './statistics.ts'
 
 export const RESULTS_FILE = 'docs/pictures/starts.jsonl'
 export const CHART_FILE = 'docs/pictures/bank.svg'

@@ -1,9 +1,9 @@
 /** `npm run bench publish` writes the results that `npm run bench bank` has saved into the README, the figures and the chart. */
 import { readFileSync, writeFileSync } from 'node:fs'
-import { parseOptions, refuse } from '../../options.js'
-import { drawChart } from './chart.js'
-import { CHART_FILE, PAGES, RESULTS_FILE, withResults } from './pages.js'
-import { parseStarts } from './results.js'
+import { parseOptions, refuse } from '../../options.ts'
+import { drawChart } from './chart.ts'
+import { CHART_FILE, PAGES, RESULTS_FILE, withResults } from './pages.ts'
+import { parseStarts } from './results.ts'
 
 parseOptions(`usage: npm run bench publish\nIt reads ${RESULTS_FILE}.`, {
   args: process.argv.slice(3),

@@ -1,7 +1,7 @@
 /** Writes figures and ratios as text, and all that a run has measured as a table in Markdown. */
-import { figuresOf, rowsOf, type Start, SUBJECT, summarise } from './results.js'
-import { type RowName, rowOf } from './rows.js'
-import type { Ratio } from './statistics.js'
+import { figuresOf, rowsOf, type Start, SUBJECT, summarise } from './results.ts'
+import { type RowName, rowOf } from './rows.ts'
+import type { Ratio } from './statistics.ts'
 
 export const formatFigure = (value: number): string => value.toLocaleString('en-US', { maximumSignificantDigits: 3 })
 

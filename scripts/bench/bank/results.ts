@@ -1,6 +1,6 @@
 /** The file that `--save` writes: one line of JSON for each start. Tables and the chart are computed from it alone. */
-import { ROW_NAMES, type RowName } from './rows.js'
-import { compare, geometricMean, type Ratio } from './statistics.js'
+import { ROW_NAMES, type RowName } from './rows.ts'
+import { compare, geometricMean, type Ratio } from './statistics.ts'
 
 /** The contender that every other is compared with. */
 export const SUBJECT = 'this'

@@ -9,11 +9,11 @@
  * if the users still get their answers once another validator is down, which needs the votes of the returned one.
  */
 import { setTimeout as delay } from 'node:timers/promises'
-import { listDescendants } from '../../../src/contract/process/process-tree.js'
-import { CpuShares } from '../return/machines.js'
-import { type Cluster, connectInTurn, type User } from '../rival/cluster.js'
-import { drawArrivals, offer } from './arrivals.js'
-import type { Network, Player, Turn } from './contest.js'
+import { listDescendants } from '../../../src/contract/process/process-tree.ts'
+import { CpuShares } from '../return/machines.ts'
+import { type Cluster, connectInTurn, type User } from '../rival/cluster.ts'
+import { drawArrivals, offer } from './arrivals.ts'
+import type { Network, Player, Turn } from './contest.ts'
 
 export const RETURN = { cores: 0.3, rate: 150, awayS: 30 }
 

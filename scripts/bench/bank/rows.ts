@@ -1,12 +1,12 @@
 /** The rows of the bank benchmark: on which networks each runs, and what one turn does. */
 import { setTimeout as delay } from 'node:timers/promises'
-import { Random } from '../../../test/sim/random.js'
-import { usageOf } from '../processes.js'
-import { type Cluster, connectInTurn, type User } from '../rival/cluster.js'
-import { CROWD, PAUSE_MS } from '../rival/loads.js'
-import { drawArrivals, offer } from './arrivals.js'
-import type { Layout, Network, Player } from './contest.js'
-import { returning } from './return.js'
+import { Random } from '../../../test/sim/random.ts'
+import { usageOf } from '../processes.ts'
+import { type Cluster, connectInTurn, type User } from '../rival/cluster.ts'
+import { CROWD, PAUSE_MS } from '../rival/loads.ts'
+import { drawArrivals, offer } from './arrivals.ts'
+import type { Layout, Network, Player } from './contest.ts'
+import { returning } from './return.ts'
 
 export const RIVALS = ['comet-bank', 'cometbft'] as const
 export type Rival = (typeof RIVALS)[number]

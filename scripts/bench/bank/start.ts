@@ -1,9 +1,9 @@
 /** One start: fresh networks of all contenders, which take turns through several rows. */
-import type { System } from '../rival/cluster.js'
-import { Contest, type Network, type Turn } from './contest.js'
-import type { Start } from './results.js'
-import { type Load, type RowName, rowOf, type Scene } from './rows.js'
-import { figureOf } from './statistics.js'
+import type { System } from '../rival/cluster.ts'
+import { Contest, type Network, type Turn } from './contest.ts'
+import type { Start } from './results.ts'
+import { type Load, type RowName, rowOf, type Scene } from './rows.ts'
+import { figureOf } from './statistics.ts'
 
 /** A network with delay answers users for so long before its pings are checked, so that all its nodes have met. */
 const MEETING_MS = 4000

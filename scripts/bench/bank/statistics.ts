@@ -5,7 +5,7 @@
  * figure for each contender. The contenders of a start took turns, so the machine's drift cancels in their ratio. The
  * interval is Student's over the logarithms of these ratios, which makes that of b / a the inverse of that of a / b.
  */
-import { quantile } from '../measures.js'
+import { quantile } from '../measures.ts'
 
 /** What one turn adds to a figure, such as answers per seconds. */
 export interface Quotient {

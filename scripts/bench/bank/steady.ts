@@ -8,12 +8,12 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { homedir, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { PACKAGE_DIR } from '../../../dist/base/util/package.js'
-import { parseOptions, readCount, refuse } from '../../options.js'
-import type { Cluster } from '../rival/cluster.js'
-import { CROWD, Loads } from '../rival/loads.js'
-import { prepareProcess, readBuild } from '../rival/series.js'
-import { Cache } from './cache.js'
-import { createBankCluster } from './cluster.js'
+import { parseOptions, readCount, refuse } from '../../options.ts'
+import type { Cluster } from '../rival/cluster.ts'
+import { CROWD, Loads } from '../rival/loads.ts'
+import { prepareProcess, readBuild } from '../rival/series.ts'
+import { Cache } from './cache.ts'
+import { createBankCluster } from './cluster.ts'
 
 const WARM_UP_MS = 8000
 const WINDOW = 64

@@ -2,10 +2,10 @@
 import { mkdtemp, realpath, rm } from 'node:fs/promises'
 import { cpus, tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { parseOptions, readCount, refuse } from '../../options.js'
-import { type Build, findBuild, startLoadNetwork, writeProject } from './network.js'
-import { describeWait, type Result, SCENES } from './scenes.js'
-import { Users } from './users.js'
+import { parseOptions, readCount, refuse } from '../../options.ts'
+import { type Build, findBuild, startLoadNetwork, writeProject } from './network.ts'
+import { describeWait, type Result, SCENES } from './scenes.ts'
+import { Users } from './users.ts'
 
 const USAGE = `usage: npm run bench load -- [options]
   --builds A,B     this, the number of the previous release, or the folder of a built copy (default: this,0.12)

@@ -2,10 +2,10 @@ import { copyFile, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { openNetwork } from '../../../dist/cli/devnet/network.js'
 import { parseConfigText, readConfigText, writeConfig } from '../../../dist/config/index.js'
-import { HOST, userUrls } from '../../../src/cli/devnet/ports.js'
-import { loadBuild, OWN_BUILD } from '../../../test/chaos/build.js'
-import { NodeProcess } from '../../../test/helpers/node-process.js'
-import { buildRelease, PREVIOUS_RELEASE } from '../../../test/helpers/old-release.js'
+import { HOST, userUrls } from '../../../src/cli/devnet/ports.ts'
+import { loadBuild, OWN_BUILD } from '../../../test/chaos/build.ts'
+import { NodeProcess } from '../../../test/helpers/node-process.ts'
+import { buildRelease, PREVIOUS_RELEASE } from '../../../test/helpers/old-release.ts'
 
 const VALIDATORS = 4
 const START_MS = 120_000

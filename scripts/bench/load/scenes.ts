@@ -1,6 +1,6 @@
 /** The loads that the benchmark offers, and their goals. docs/development/benchmarks.md describes the method. */
-import { quantile } from '../measures.js'
-import type { Request, Users } from './users.js'
+import { quantile } from '../measures.ts'
+import type { Request, Users } from './users.ts'
 
 /** How long open requests are awaited after a scene. */
 const SETTLE_MS = 10_000

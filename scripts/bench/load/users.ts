@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { Agent, request as httpRequest } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
-import { HOST } from '../../../src/cli/devnet/ports.js'
+import { HOST } from '../../../src/cli/devnet/ports.ts'
 
 const TICK_MS = 5
 /** The pause before a repeat, unless the node names one. */

@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { parseOptions, readCount, refuse } from '../../options.js'
-import { makeProject } from '../network.js'
-import { createDevnet } from '../rival/hp.js'
-import { ask, awaitAllSigners, type Devnet, measureHealthy, measurePauses, measureStalls, NODES } from './scenes.js'
+import { parseOptions, readCount, refuse } from '../../options.ts'
+import { makeProject } from '../network.ts'
+import { createDevnet } from '../rival/hp.ts'
+import { ask, awaitAllSigners, type Devnet, measureHealthy, measurePauses, measureStalls, NODES } from './scenes.ts'
 
 const USAGE = `usage: npm run bench multisig -- [--scene healthy,pause,stalls] [--contract collect,example]
   [--count REQUESTS] [--pauses 2] [--networks 2] [--burst 10] [--build DIR]`

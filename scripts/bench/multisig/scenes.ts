@@ -1,7 +1,7 @@
 /** The scenes of the multisig benchmark. Users ask the first of four validators, and each scene returns its result in words. */
 import { setTimeout as delay } from 'node:timers/promises'
-import { latencyOf } from '../measures.js'
-import type { createDevnet } from '../rival/hp.js'
+import { latencyOf } from '../measures.ts'
+import type { createDevnet } from '../rival/hp.ts'
 
 export type Devnet = Awaited<ReturnType<typeof createDevnet>>
 

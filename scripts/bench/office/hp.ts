@@ -4,10 +4,10 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { compileFunction } from 'node:vm'
 import { createKeyPair } from '../../../dist/base/crypto/index.js'
-import type { Site } from '../rival/cluster.js'
-import { createDevnet } from '../rival/hp.js'
-import { buildProject, VERSION } from './project.js'
-import { addressOf, firmOf, OLD_ORDERS, type Page, type Screen, type Server } from './scene.js'
+import type { Site } from '../rival/cluster.ts'
+import { createDevnet } from '../rival/hp.ts'
+import { buildProject, VERSION } from './project.ts'
+import { addressOf, firmOf, OLD_ORDERS, type Page, type Screen, type Server } from './scene.ts'
 
 type Library = typeof import('../../../dist/client/node.js')
 type Rows = Parameters<Screen['show']>[0]

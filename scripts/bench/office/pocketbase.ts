@@ -7,8 +7,8 @@ import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Site } from '../rival/cluster.js'
-import { FIRMS, firmOf, OLD_ORDERS, type Server } from './scene.js'
+import type { Site } from '../rival/cluster.ts'
+import { FIRMS, firmOf, OLD_ORDERS, type Server } from './scene.ts'
 
 type Listed = { items: { item: string }[] }
 

@@ -3,7 +3,7 @@ import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { buildSync } from 'esbuild'
 import { PACKAGE_DIR } from '../../../dist/base/util/package.js'
-import { FIRMS } from './scene.js'
+import { FIRMS } from './scene.ts'
 
 export const VERSION = 'office'
 

@@ -1,7 +1,7 @@
 /** The table of the office, and its place in docs/figures.md. */
-import { formatFigure, formatRatio, formatTable } from '../bank/report.js'
-import { compare, geometricMean } from '../bank/statistics.js'
-import type { Figures } from './scene.js'
+import { formatFigure, formatRatio, formatTable } from '../bank/report.ts'
+import { compare, geometricMean } from '../bank/statistics.ts'
+import type { Figures } from './scene.ts'
 
 export const RIVAL = 'PocketBase'
 const MARKED = /(<!-- `npm run bench office` writes this part\. -->\n).*?(<!-- End of the office's part\. -->)/s

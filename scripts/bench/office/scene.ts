@@ -1,8 +1,8 @@
 /** A working day: pages stay open on the list of orders while people order. Half of the pages see each order. */
 import { setTimeout as delay } from 'node:timers/promises'
-import { quantile } from '../measures.js'
-import { startCpuClock } from '../processes.js'
-import { connectInTurn } from '../rival/cluster.js'
+import { quantile } from '../measures.ts'
+import { startCpuClock } from '../processes.ts'
+import { connectInTurn } from '../rival/cluster.ts'
 
 export const FIRMS = ['North', 'South', 'East', 'West']
 export const OLD_ORDERS = 20_000

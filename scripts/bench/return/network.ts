@@ -5,12 +5,12 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
-import type { openNetwork } from '../../../src/cli/devnet/network.js'
-import { HOST } from '../../../src/cli/devnet/ports.js'
-import { NodeProcess } from '../../../test/helpers/node-process.js'
-import { delayPorts } from '../rival/delay.js'
-import { CpuShares, FAR, NEAR, openLink } from './machines.js'
-import { type Scene, writeProject } from './scenes.js'
+import type { openNetwork } from '../../../src/cli/devnet/network.ts'
+import { HOST } from '../../../src/cli/devnet/ports.ts'
+import { NodeProcess } from '../../../test/helpers/node-process.ts'
+import { delayPorts } from '../rival/delay.ts'
+import { CpuShares, FAR, NEAR, openLink } from './machines.ts'
+import { type Scene, writeProject } from './scenes.ts'
 
 const START_MS = 600_000
 /** The delaying proxy takes a port just above each node's. */

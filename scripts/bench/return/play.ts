@@ -1,9 +1,9 @@
 /** Plays one step of a rolling upgrade, or a join, under load. Times are in seconds from the node's start. */
 import { setTimeout as delay } from 'node:timers/promises'
-import type { NodeStatus } from '../../../src/operator/admin-api/index.js'
-import type { NodeProcess } from '../../../test/helpers/node-process.js'
-import type { Network } from './network.js'
-import { now, type Users } from './users.js'
+import type { NodeStatus } from '../../../src/operator/admin-api/index.ts'
+import type { NodeProcess } from '../../../test/helpers/node-process.ts'
+import type { Network } from './network.ts'
+import { now, type Users } from './users.ts'
 
 export interface Timing {
   awayS: number

@@ -2,7 +2,7 @@
 import { pbkdf2Sync, randomInt } from 'node:crypto'
 import { Agent, request } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
-import { rowsOf, type Scene } from './scenes.js'
+import { rowsOf, type Scene } from './scenes.ts'
 
 const CAPACITY = { users: 130, seconds: 12 }
 

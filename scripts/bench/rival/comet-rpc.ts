@@ -1,8 +1,8 @@
 import { once } from 'node:events'
 import { get, type IncomingMessage } from 'node:http'
 import { json } from 'node:stream/consumers'
-import { connectInTurn, nextInput, openSocket, type Site, type User, userOf } from './cluster.js'
-import { connectHttpUsers } from './http-users.js'
+import { connectInTurn, nextInput, openSocket, type Site, type User, userOf } from './cluster.ts'
+import { connectHttpUsers } from './http-users.ts'
 
 /** The users of a larger crowd share connections. The benchmark has too few file descriptors for all networks' crowds. */
 const SOCKETS_MAX = 1000

@@ -2,8 +2,8 @@ import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { findFreePorts, HOST, userUrls } from '../../../src/cli/devnet/ports.js'
-import type { Cluster, Site } from './cluster.js'
+import { findFreePorts, HOST, userUrls } from '../../../src/cli/devnet/ports.ts'
+import type { Cluster, Site } from './cluster.ts'
 import {
   type Caller,
   connectCaller,
@@ -12,8 +12,8 @@ import {
   query,
   readerOfCaller,
   userOfCaller
-} from './comet-rpc.js'
-import { delayPorts } from './delay.js'
+} from './comet-rpc.ts'
+import { delayPorts } from './delay.ts'
 
 /**
  * By section and key of config.toml. These follow what CometBFT's "Running in production" advises for a fast private

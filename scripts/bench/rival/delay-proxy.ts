@@ -7,7 +7,7 @@
  */
 import { on, once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
-import { HOST } from '../../../src/cli/devnet/ports.js'
+import { HOST } from '../../../src/cli/devnet/ports.ts'
 
 const [delay, ...routes] = process.argv.slice(2)
 

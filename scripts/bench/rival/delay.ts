@@ -1,7 +1,7 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import { findSocketOwner } from '../../../test/chaos/socket-owner.js'
-import type { Site } from './cluster.js'
+import { findSocketOwner } from '../../../test/chaos/socket-owner.ts'
+import type { Site } from './cluster.ts'
 
 /** The proxy's port lies so far above the node's, and so still in the node's row of ports. */
 const PROXY_OFFSET = 3

@@ -4,9 +4,9 @@ import { pathToFileURL } from 'node:url'
 import { createKeyPair, Signer } from '../../../dist/base/crypto/index.js'
 import { loadConfig, parseConfigText, readConfigText, writeConfig } from '../../../dist/config/index.js'
 import { adminPost, adminRequest } from '../../../dist/operator/admin-api/index.js'
-import { HOST, userUrls } from '../../../src/cli/devnet/ports.js'
-import { type Cluster, INPUT_BYTES, nextInput, openSocket, type Site, type User } from './cluster.js'
-import { delayBetween, delayPorts } from './delay.js'
+import { HOST, userUrls } from '../../../src/cli/devnet/ports.ts'
+import { type Cluster, INPUT_BYTES, nextInput, openSocket, type Site, type User } from './cluster.ts'
+import { delayBetween, delayPorts } from './delay.ts'
 
 type Networks = typeof import('../../../dist/cli/devnet/network.js')
 type Processes = typeof import('../../../dist/cli/devnet/node-process.js')

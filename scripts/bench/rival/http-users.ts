@@ -1,6 +1,6 @@
 /** Users who call over HTTP, for both systems. Each has an address and a connection of its own. */
 import { Agent, type IncomingHttpHeaders, type OutgoingHttpHeaders, request } from 'node:http'
-import { connectInTurn, localAddressOf, type Site, type User, userOf } from './cluster.js'
+import { connectInTurn, localAddressOf, type Site, type User, userOf } from './cluster.ts'
 
 export interface Reply {
   status: number

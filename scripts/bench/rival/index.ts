@@ -1,12 +1,12 @@
 /** `npm run bench rival` measures hp-p2p and CometBFT in turns. The method is in docs/development/benchmarks.md. */
 import { spawnSync } from 'node:child_process'
 import { PACKAGE_DIR } from '../../../dist/base/util/package.js'
-import { parseOptions, readCount, refuse } from '../../options.js'
-import type { System } from './cluster.js'
-import { createCometCluster } from './comet.js'
-import { createHpCluster } from './hp.js'
-import { readBuild, readCometVersion, readList, readScale, runSeries } from './series.js'
-import { type Row, SPARING_NODES_MIN } from './turn.js'
+import { parseOptions, readCount, refuse } from '../../options.ts'
+import type { System } from './cluster.ts'
+import { createCometCluster } from './comet.ts'
+import { createHpCluster } from './hp.ts'
+import { readBuild, readCometVersion, readList, readScale, runSeries } from './series.ts'
+import { type Row, SPARING_NODES_MIN } from './turn.ts'
 
 const NAMES = ['sandbox', 'plain', 'before', 'runtime', 'cometbft'] as const
 const ROWS = ['ready', 'idle', 'next', 'paused', 'rate', 'half', 'steady', 'first', 'restart'] as const

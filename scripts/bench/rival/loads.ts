@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { type Latency, latencyOf } from '../measures.js'
-import { measureLoad, startCpuClock, usageOf } from '../processes.js'
-import type { Cluster, User } from './cluster.js'
+import { type Latency, latencyOf } from '../measures.ts'
+import { measureLoad, startCpuClock, usageOf } from '../processes.ts'
+import type { Cluster, User } from './cluster.ts'
 
 export const CROWD = 50
 export const PAUSE_MS = 250

@@ -3,9 +3,9 @@ import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { cpus } from 'node:os'
 import { join, resolve } from 'node:path'
-import { refuse } from '../../options.js'
-import { type Figures, formatTable, type Sample } from './table.js'
-import { runTurn, type Turn } from './turn.js'
+import { refuse } from '../../options.ts'
+import { type Figures, formatTable, type Sample } from './table.ts'
+import { runTurn, type Turn } from './turn.ts'
 
 export function readList<T extends string>(
   option: string,

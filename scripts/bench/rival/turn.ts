@@ -2,9 +2,9 @@ import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Cluster, System } from './cluster.js'
-import { CROWD, Loads, PAUSE_MS } from './loads.js'
-import type { Figures } from './table.js'
+import type { Cluster, System } from './cluster.ts'
+import { CROWD, Loads, PAUSE_MS } from './loads.ts'
+import type { Figures } from './table.ts'
 
 export type Row = 'ready' | 'idle' | 'next' | 'paused' | 'rate' | 'half' | 'steady' | 'first' | 'restart'
 

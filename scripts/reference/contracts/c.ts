@@ -1,5 +1,5 @@
 /** Reads a C header whose declarations stand in paragraphs of their own, each below its comment. */
-import { type Declaration, type Field, unreadable } from './declarations.js'
+import { type Declaration, type Field, unreadable } from './declarations.ts'
 
 /** The file's own comment, its guard and its includes. */
 const FRAME = /^\/\*.*\*\/\n#ifndef (\w+)\n#define \1\n|^#include .*\n|^#endif\n/gm

@@ -1,5 +1,5 @@
 /** What the readers of Go, Rust and C find, and how a reference shows it. */
-import { describeOutline, type Outline } from '../differences.js'
+import { describeOutline, type Outline } from '../differences.ts'
 
 export interface Field {
   name: string

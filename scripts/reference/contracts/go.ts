@@ -1,6 +1,6 @@
 /** Reads the exported names of a Go file by the layout that gofmt gives it, so that making the manual needs no Go. */
-import { describeOutline, type Outline } from '../differences.js'
-import { checkDeclarations, type Declaration, type Field, unreadable } from './declarations.js'
+import { describeOutline, type Outline } from '../differences.ts'
+import { checkDeclarations, type Declaration, type Field, unreadable } from './declarations.ts'
 
 /** The comment, the keyword, the rest of the first line, and the indented lines that follow. */
 const TOP_LEVEL = /^((?:\/\/.*\n)*)(func|type|var|const) (.*)\n((?:(?:\t.*)?\n)*)/gm

@@ -7,16 +7,16 @@ import {
   PYTHON_CONTRACT,
   PYTHON_HARNESS,
   RUST_CONTRACT
-} from '../differences.js'
-import { describeExports } from '../exports.js'
-import { blocks } from '../markdown.js'
-import { CONTRACT_OMISSIONS } from '../omissions.js'
-import { describePython } from '../python.js'
-import { readHeader, writeCStruct } from './c.js'
-import { describeDeclarations } from './declarations.js'
-import { describeGo } from './go.js'
-import { checkPythonNames } from './python.js'
-import { readRust, writeRustStruct } from './rust.js'
+} from '../differences.ts'
+import { describeExports } from '../exports.ts'
+import { blocks } from '../markdown.ts'
+import { CONTRACT_OMISSIONS } from '../omissions.ts'
+import { describePython } from '../python.ts'
+import { readHeader, writeCStruct } from './c.ts'
+import { describeDeclarations } from './declarations.ts'
+import { describeGo } from './go.ts'
+import { checkPythonNames } from './python.ts'
+import { readRust, writeRustStruct } from './rust.ts'
 
 const read = (path: string): string => readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8')
 

@@ -1,4 +1,4 @@
-import { readPython } from '../python.js'
+import { readPython } from '../python.ts'
 
 /** Throws if a library has a public name that `readPython` leaves out, such as an attribute without a comment. */
 export function checkPythonNames(source: string): void {

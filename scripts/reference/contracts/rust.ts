@@ -1,5 +1,5 @@
 /** Reads the public structs and functions of a Rust file by the layout that rustfmt gives it. */
-import { type Declaration, type Field, unreadable } from './declarations.js'
+import { type Declaration, type Field, unreadable } from './declarations.ts'
 
 /** The doc comment, any attributes, and then the item up to its body. */
 const ITEM = /^((?:\/\/\/.*\n)*)(?:#\[.*\n)*(pub (?:fn|struct) (\w+).*) \{\n((?:(?: .*)?\n)*)/gm

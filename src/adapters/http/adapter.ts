@@ -4,16 +4,16 @@
  * to a server that works on the state (writer.ts), and reads go to one that works on a copy (reader.ts).
  */
 import { rmSync } from 'node:fs'
-import { type Ledger, Refusal, type Request } from '../../sdk/contract.js'
-import { running } from '../../sdk/node/ledger-secrets.js'
-import { LedgerBudget, toAnswer } from '../budget.js'
-import { isWritable } from '../files.js'
-import { makePrivateFolder } from '../machine.js'
-import { type AdapterOptions, bodyBytesOf } from '../options.js'
-import { loadVisitor, type ProfilingVisitor } from '../profile.js'
-import { callerHeaders } from './callers.js'
-import { agreedStateDir } from './copy-layout.js'
-import { headerOf, headersForServer } from './headers.js'
+import { type Ledger, Refusal, type Request } from '../../sdk/contract.ts'
+import { running } from '../../sdk/node/ledger-secrets.ts'
+import { LedgerBudget, toAnswer } from '../budget.ts'
+import { isWritable } from '../files.ts'
+import { makePrivateFolder } from '../machine.ts'
+import { type AdapterOptions, bodyBytesOf } from '../options.ts'
+import { loadVisitor, type ProfilingVisitor } from '../profile.ts'
+import { callerHeaders } from './callers.ts'
+import { agreedStateDir } from './copy-layout.ts'
+import { headerOf, headersForServer } from './headers.ts'
 import {
   AS_HEAD,
   type Header,
@@ -26,11 +26,11 @@ import {
   SAVES_LATE,
   type StoredBody,
   WRITES
-} from './message.js'
-import { ReadServer } from './reader.js'
-import { ownResponse } from './responses.js'
-import { LedgerServer } from './writer.js'
-import { isMeantToRead, isWritingPath } from './writing-paths.js'
+} from './message.ts'
+import { ReadServer } from './reader.ts'
+import { ownResponse } from './responses.ts'
+import { LedgerServer } from './writer.ts'
+import { isMeantToRead, isWritingPath } from './writing-paths.ts'
 
 type Message = Pick<Request, 'user' | 'bytes' | 'readOnly' | 'file'>
 

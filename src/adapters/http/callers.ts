@@ -7,8 +7,8 @@
  * to see one.
  */
 import { createPublicKey, verify } from 'node:crypto'
-import { headerOf } from './headers.js'
-import type { Header } from './message.js'
+import { headerOf } from './headers.ts'
+import type { Header } from './message.ts'
 
 /** The value is the stand-in, the validator's public key in hex, and its signature in base64url. */
 export const CALLER = 'hp-caller'

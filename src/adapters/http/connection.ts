@@ -10,9 +10,9 @@ import { existsSync, readFileSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { running } from '../../sdk/node/ledger-secrets.js'
-import { IS_SANDBOXED } from '../machine.js'
-import type { StoredBody } from './message.js'
+import { running } from '../../sdk/node/ledger-secrets.ts'
+import { IS_SANDBOXED } from '../machine.ts'
+import type { StoredBody } from './message.ts'
 
 export interface TcpAddress {
   host: string

@@ -1,8 +1,8 @@
 /** Decides which files a read server's copy of the state has room for, and in which order its folders list them. */
 import { randomUUID } from 'node:crypto'
 import * as fs from 'node:fs'
-import { type Entries, roomIn } from '../files.js'
-import { IS_SANDBOXED } from '../machine.js'
+import { type Entries, roomIn } from '../files.ts'
+import { IS_SANDBOXED } from '../machine.ts'
 
 const AGREED_STATE = '/hp-agreed-state'
 /**

@@ -3,10 +3,10 @@
  * Reads run without the tracer, so these become the real ones.
  */
 import * as fs from 'node:fs'
-import type { Entries } from '../files.js'
-import { orElse } from '../machine.js'
-import type { FolderWatch } from './folder-watch.js'
-import { hasTime, keyOf, setTime, TimeRecord } from './time-record.js'
+import type { Entries } from '../files.ts'
+import { orElse } from '../machine.ts'
+import type { FolderWatch } from './folder-watch.ts'
+import { hasTime, keyOf, setTime, TimeRecord } from './time-record.ts'
 
 export class CopyTimes {
   /** By path. Empty if the state has no record. */

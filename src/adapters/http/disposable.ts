@@ -4,7 +4,7 @@
  *
  * `cache/` is a folder at any depth, `*.log` a file at any depth, `state/var/tmp/` one folder, and `table:hits` a table.
  */
-import { matches } from './writing-paths.js'
+import { matches } from './writing-paths.ts'
 
 export const ANY_LOG = '*.log'
 /** Python makes these files again from their sources. Any other name may be that of data. */

@@ -4,11 +4,11 @@
  */
 
 import { request as sendRequest } from 'node:http'
-import { runningNow, setRunningTimeout } from '../../sdk/node/running-clock.js'
-import { world } from '../world.js'
-import { type Address, Connection } from './connection.js'
-import { HEAD_BYTES_MAX, type HttpRequest, type HttpResponse, pairUp, RESPONSE_BYTES_MAX } from './message.js'
-import { awaitReading, type BodyReader, SMALL_BODY_BYTES } from './unread-body.js'
+import { runningNow, setRunningTimeout } from '../../sdk/node/running-clock.ts'
+import { world } from '../world.ts'
+import { type Address, Connection } from './connection.ts'
+import { HEAD_BYTES_MAX, type HttpRequest, type HttpResponse, pairUp, RESPONSE_BYTES_MAX } from './message.ts'
+import { awaitReading, type BodyReader, SMALL_BODY_BYTES } from './unread-body.ts'
 
 /** Why there is no response: the server broke off, took too long, sent too much, or accepted an upload unread. */
 export type Miss = 'broken' | 'time' | 'size' | 'unread'

@@ -18,16 +18,16 @@
 
 import { hash } from 'node:crypto'
 import * as fs from 'node:fs'
-import { TIMES_FILE } from '../../base/model/times-file.js'
-import { running } from '../../sdk/node/ledger-secrets.js'
-import { followStateClock, nextFileTime, reachFileTime, timeAfterWrites } from '../file-clock.js'
-import { type Entries, listEntries } from '../files.js'
-import { listMappedPaths, orElse } from '../machine.js'
-import { parentOf } from '../mirror-plan.js'
-import { asStart } from '../program.js'
-import { journalModeOf } from '../wal.js'
-import { type RealFile, world } from '../world.js'
-import { clampTime, hasTime, keyOf, setTime, TimeRecord, toSettable } from './time-record.js'
+import { TIMES_FILE } from '../../base/model/times-file.ts'
+import { running } from '../../sdk/node/ledger-secrets.ts'
+import { followStateClock, nextFileTime, reachFileTime, timeAfterWrites } from '../file-clock.ts'
+import { type Entries, listEntries } from '../files.ts'
+import { listMappedPaths, orElse } from '../machine.ts'
+import { parentOf } from '../mirror-plan.ts'
+import { asStart } from '../program.ts'
+import { journalModeOf } from '../wal.ts'
+import { type RealFile, world } from '../world.ts'
+import { clampTime, hasTime, keyOf, setTime, TimeRecord, toSettable } from './time-record.ts'
 
 const MILLISECOND_NS = 1_000_000n
 /** Each write to a larger file counts as a change. */

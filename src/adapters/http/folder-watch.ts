@@ -8,7 +8,7 @@
 import { isUtf8 } from 'node:buffer'
 import * as fs from 'node:fs'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { type Entries, findWritten, hasSameContentStats, hasSameStats, listEntries } from '../files.js'
+import { type Entries, findWritten, hasSameContentStats, hasSameStats, listEntries } from '../files.ts'
 
 const LISTED_MAX = 1024
 const TOP_ENTRIES = 256

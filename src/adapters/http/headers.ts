@@ -3,7 +3,7 @@
  * forge its identity or origin. A response loses those that differ between nodes, such as Date, because the nodes must
  * agree on its bytes.
  */
-import { type Header, isOfConnection } from './message.js'
+import { type Header, isOfConnection } from './message.ts'
 
 /**
  * Callers may not set the headers that state their identity or address. Accept-Encoding is dropped because

@@ -7,11 +7,11 @@
  * next save, and does both again at once. That second wait is a whole period, or the delay of a timer that each change
  * starts.
  */
-import { type FileChanges, nextFileTime } from '../changes.js'
-import type { LateWrite, Profile } from '../profile.js'
-import { world } from '../world.js'
-import { isAcknowledged } from './late-writes.js'
-import type { HttpRequest } from './message.js'
+import { type FileChanges, nextFileTime } from '../changes.ts'
+import type { LateWrite, Profile } from '../profile.ts'
+import { world } from '../world.ts'
+import { isAcknowledged } from './late-writes.ts'
+import type { HttpRequest } from './message.ts'
 
 /** A write within this time after the responses is taken for their save. Ports that open late get this time too. */
 const SHORT_MS = 5000

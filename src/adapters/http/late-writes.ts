@@ -11,15 +11,15 @@
  * the probe, and unless the shutdown makes up for that timer, those requests are refused.
  */
 
-import { marks } from '../../sdk/node/marks.js'
-import { runningNow } from '../../sdk/node/running-clock.js'
-import { type FileChanges, nextFileTime } from '../changes.js'
-import { type AdapterOptions, maySaveAnyTime } from '../options.js'
-import { failLedger } from '../program.js'
-import { retries } from '../undo-request.js'
-import { world } from '../world.js'
-import { type HttpRequest, isSafe, SAVES_LATE } from './message.js'
-import type { WebServer } from './server.js'
+import { marks } from '../../sdk/node/marks.ts'
+import { runningNow } from '../../sdk/node/running-clock.ts'
+import { type FileChanges, nextFileTime } from '../changes.ts'
+import { type AdapterOptions, maySaveAnyTime } from '../options.ts'
+import { failLedger } from '../program.ts'
+import { retries } from '../undo-request.ts'
+import { world } from '../world.ts'
+import { type HttpRequest, isSafe, SAVES_LATE } from './message.ts'
+import type { WebServer } from './server.ts'
 
 const DRAIN_MS = 60_000
 /** A debounced save may ask the wall clock whether its time has come. That clock moves only this far, as jobs go by it. */

@@ -7,7 +7,7 @@
  * But so does a logout of the first kind, and to believe that of all pages would end everybody's session. So a name is
  * spared the test only if several tests have agreed, and none has ever shown it to be an id.
  */
-import type { Header, HttpRequest, HttpResponse } from './message.js'
+import type { Header, HttpRequest, HttpResponse } from './message.ts'
 
 /** A shorter value is a preference or a counter, and no id. */
 const ID_LENGTH_MIN = 8

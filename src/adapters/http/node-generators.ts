@@ -6,7 +6,7 @@
  * Node.js. This code makes `node:crypto` and `Math.random` read /dev/urandom directly. Each original function of
  * `node:crypto` still runs first, to check its arguments.
  */
-import { PID_BASE } from '../world.js'
+import { PID_BASE } from '../world.ts'
 
 export const NODE_GENERATORS = `
 if (process.pid > ${PID_BASE}) {

@@ -8,9 +8,9 @@
  */
 import { type BigIntStats, lstatSync, readdirSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { hashFile } from '../file-blocks.js'
-import type { Entries } from '../files.js'
-import { orElse } from '../machine.js'
+import { hashFile } from '../file-blocks.ts'
+import type { Entries } from '../files.ts'
+import { orElse } from '../machine.ts'
 
 /** Returns a text that a write changes, and the node's work does not. */
 type Fingerprint = (place: string) => string | null

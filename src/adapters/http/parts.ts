@@ -13,9 +13,9 @@
  * Line ends count twice in a message, so parts differ in length. Each has as many whole blocks as fit.
  */
 import { createHash } from 'node:crypto'
-import { measureOutput, roomForAnswer } from '../budget.js'
-import type { Filter, Head, Miss, Received } from './exchange.js'
-import { headerOf } from './headers.js'
+import { measureOutput, roomForAnswer } from '../budget.ts'
+import type { Filter, Head, Miss, Received } from './exchange.ts'
+import { headerOf } from './headers.ts'
 import {
   encodePart,
   FIRST_PART,
@@ -25,9 +25,9 @@ import {
   RESPONSE_BYTES_MAX,
   SPOOL_BYTES_MAX,
   SPOOL_NAME
-} from './message.js'
-import { ResponseSpool, SPOOL_FOLDER } from './response-spool.js'
-import { fitsLedger } from './responses.js'
+} from './message.ts'
+import { ResponseSpool, SPOOL_FOLDER } from './response-spool.ts'
+import { fitsLedger } from './responses.ts'
 
 export const BLOCK_BYTES = 512 * 1024
 const CURSOR = /^(\d{1,15}|)\.(\d{1,15})((?:\.[\w-]{24}[1-9]\d{0,8})+)$/

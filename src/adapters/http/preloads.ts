@@ -11,10 +11,10 @@
  * Each port is also noted in a file beside that socket, because only these languages can tell which came first.
  */
 import { existsSync, readFileSync } from 'node:fs'
-import { BYTECODE } from '../data.js'
-import { PYTHON_LISTINGS } from './copy-layout.js'
-import { NODE_GENERATORS } from './node-generators.js'
-import { SMALL_BODY_BYTES } from './unread-body.js'
+import { BYTECODE } from '../data.ts'
+import { PYTHON_LISTINGS } from './copy-layout.ts'
+import { NODE_GENERATORS } from './node-generators.ts'
+import { SMALL_BODY_BYTES } from './unread-body.ts'
 
 const OPENED = '.ports'
 const LOOPBACK = JSON.stringify(['', '0.0.0.0', '127.0.0.1', '::', '::1', 'localhost', 'contract'])

@@ -2,18 +2,18 @@
  * A web server's run in the profiling run of `hp-p2p check` (../profile.ts). It has one ledger, undoes nothing, and
  * ends by writing down the server's ports and times, its writes beside the code, and its late writes (late-write-profiler.ts).
  */
-import type { FileChanges } from '../changes.js'
-import { findDatabaseLogs } from '../database-logs.js'
-import type { Mirror } from '../mirror.js'
-import type { AdapterOptions } from '../options.js'
-import { type Profile, saveProfile } from '../profile.js'
-import { world } from '../world.js'
-import { withAgreedSource } from './connection.js'
-import { exchange, ledgerHooks } from './exchange.js'
-import { LateWriteProfiler } from './late-write-profiler.js'
-import type { HttpRequest } from './message.js'
-import type { Run } from './runs.js'
-import type { WebServer } from './server.js'
+import type { FileChanges } from '../changes.ts'
+import { findDatabaseLogs } from '../database-logs.ts'
+import type { Mirror } from '../mirror.ts'
+import type { AdapterOptions } from '../options.ts'
+import { type Profile, saveProfile } from '../profile.ts'
+import { world } from '../world.ts'
+import { withAgreedSource } from './connection.ts'
+import { exchange, ledgerHooks } from './exchange.ts'
+import { LateWriteProfiler } from './late-write-profiler.ts'
+import type { HttpRequest } from './message.ts'
+import type { Run } from './runs.ts'
+import type { WebServer } from './server.ts'
 
 /** The parts of the server for ledgers that a profiling run uses. */
 interface Profiled {

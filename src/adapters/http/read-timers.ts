@@ -6,9 +6,9 @@
  * if its thread is new. One that hides behind a ticker of the same event loop cannot be seen, nor a flag that a ticker acts on.
  */
 import { readSync } from 'node:fs'
-import { withFile } from '../file-blocks.js'
-import { orElse, readRecord, type Thread } from '../machine.js'
-import type { WebServer } from './server.js'
+import { withFile } from '../file-blocks.ts'
+import { orElse, readRecord, type Thread } from '../machine.ts'
+import type { WebServer } from './server.ts'
 
 /** For each call that waits: the argument with its timeout, and what that is. */
 type Timeout = [argument: number, form: 'ms' | 'timeval' | 'timespec' | 'futex' | 'clock']

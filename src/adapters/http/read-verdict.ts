@@ -5,10 +5,10 @@
  * that change disposable. The read is refused as one for a path of `writes` is, so nodes of all releases then send an
  * ordinary request. A read whose server is still at work gets a ledger too, if it can have one.
  */
-import { isNamedAsDatabaseLog } from '../database-logs.js'
-import { type Change, findEntry, nameOf } from './disposable.js'
-import { headerOf } from './headers.js'
-import { type Header, type HttpResponse, WRITES } from './message.js'
+import { isNamedAsDatabaseLog } from '../database-logs.ts'
+import { type Change, findEntry, nameOf } from './disposable.ts'
+import { headerOf } from './headers.ts'
+import { type Header, type HttpResponse, WRITES } from './message.ts'
 
 export const WROTE = 'hp-wrote'
 export const DROPPED = 'hp-dropped'

@@ -5,8 +5,8 @@
  * The sandbox could own a remote address, but then nodes of different releases would show a server different callers.
  */
 import { readFileSync, readSync } from 'node:fs'
-import { withFile } from '../file-blocks.js'
-import { orElse } from '../machine.js'
+import { withFile } from '../file-blocks.ts'
+import { orElse } from '../machine.ts'
 
 export const SEES_LOOPBACK =
   'the server is written in Go, is linked statically or ignores LD_PRELOAD, so it would take every caller for a local one. Turn off whatever it grants to 127.0.0.1, and set "localproxy": true in "adapteroptions" of contract.json'

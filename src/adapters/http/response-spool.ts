@@ -7,11 +7,11 @@
  */
 import { randomBytes } from 'node:crypto'
 import * as fs from 'node:fs'
-import { listEntries } from '../files.js'
-import { IS_SANDBOXED, orElse } from '../machine.js'
-import { roomForCopy } from './copy-layout.js'
-import type { Filter, Head } from './exchange.js'
-import { RESPONSE_BYTES_MAX, SPOOL_BYTES_MAX } from './message.js'
+import { listEntries } from '../files.ts'
+import { IS_SANDBOXED, orElse } from '../machine.ts'
+import { roomForCopy } from './copy-layout.ts'
+import type { Filter, Head } from './exchange.ts'
+import { RESPONSE_BYTES_MAX, SPOOL_BYTES_MAX } from './message.ts'
 
 /** The node knows both places (src/contract/run/read-room.ts). */
 export const SPOOL_FOLDER = IS_SANDBOXED ? '/hp-spool' : 'spool'

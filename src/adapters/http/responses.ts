@@ -2,9 +2,9 @@
  * Builds the answer to an HTTP message: either the server's response with its headers filtered, or the adapter's own
  * error response.
  */
-import { measureOutput, roomForAnswer } from '../budget.js'
-import type { Miss, Received } from './exchange.js'
-import { agreeableHeaders, headerOf, hostOf } from './headers.js'
+import { measureOutput, roomForAnswer } from '../budget.ts'
+import type { Miss, Received } from './exchange.ts'
+import { agreeableHeaders, headerOf, hostOf } from './headers.ts'
 import {
   encodeResponse,
   HEAD_BYTES_MAX,
@@ -13,7 +13,7 @@ import {
   type HttpRequest,
   parseResponse,
   RESPONSE_BYTES_MAX
-} from './message.js'
+} from './message.ts'
 
 /** A response of the adapter itself. */
 export function ownResponse(status: number, text: string, ...headers: Header[]): Buffer {

@@ -2,12 +2,12 @@
  * The server for ledgers (writer.ts) runs for one of two purposes: on a node, where its results must be agreed, or in the
  * survey of `hp-p2p check` (profiling-run.ts). `Run` holds all that differs between the two.
  */
-import type { FileChanges } from '../changes.js'
-import { failLedger } from '../program.js'
-import { CANNOT_UNDO, retries } from '../undo-request.js'
-import type { LateWrites } from './late-writes.js'
-import type { HttpRequest } from './message.js'
-import type { WebServer } from './server.js'
+import type { FileChanges } from '../changes.ts'
+import { failLedger } from '../program.ts'
+import { CANNOT_UNDO, retries } from '../undo-request.ts'
+import type { LateWrites } from './late-writes.ts'
+import type { HttpRequest } from './message.ts'
+import type { WebServer } from './server.ts'
 
 export interface Run {
   /** True if no earlier write may pass for one of this request. */

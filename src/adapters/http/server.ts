@@ -7,8 +7,8 @@ import type { ChildProcess } from 'node:child_process'
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
-import { marks } from '../../sdk/node/marks.js'
-import { runningNow } from '../../sdk/node/running-clock.js'
+import { marks } from '../../sdk/node/marks.ts'
+import { runningNow } from '../../sdk/node/running-clock.ts'
 import {
   birthOf,
   findTcpListeners,
@@ -21,19 +21,19 @@ import {
   type TcpListener,
   type Thread,
   withDescendants
-} from '../machine.js'
-import { type AdapterOptions, ANNOUNCEMENT, BUSY_START_FACTOR, START_FACTOR } from '../options.js'
-import { NOT_FOUND, signalQuietly, startProgram, warnOperator } from '../program.js'
-import { awaitEnd, endProcesses, Quiet } from '../quiet.js'
-import { HAS_HELPERS, writeHelper } from '../stdio/run-folders.js'
-import { REMOTE_PEER, SOURCE_ADDRESS } from './callers.js'
-import type { Address } from './connection.js'
-import { isInMemory } from './copy-layout.js'
-import { HEAD_BYTES_MAX } from './message.js'
-import { choosePort, findNamedPorts, PORT, type PortRule } from './port-choice.js'
-import { PRELOADS, readOpened } from './preloads.js'
-import { SEES_LOOPBACK, seesRealPeer } from './real-peer.js'
-import { withPort } from './shared-loopback.js'
+} from '../machine.ts'
+import { type AdapterOptions, ANNOUNCEMENT, BUSY_START_FACTOR, START_FACTOR } from '../options.ts'
+import { NOT_FOUND, signalQuietly, startProgram, warnOperator } from '../program.ts'
+import { awaitEnd, endProcesses, Quiet } from '../quiet.ts'
+import { HAS_HELPERS, writeHelper } from '../stdio/run-folders.ts'
+import { REMOTE_PEER, SOURCE_ADDRESS } from './callers.ts'
+import type { Address } from './connection.ts'
+import { isInMemory } from './copy-layout.ts'
+import { HEAD_BYTES_MAX } from './message.ts'
+import { choosePort, findNamedPorts, PORT, type PortRule } from './port-choice.ts'
+import { PRELOADS, readOpened } from './preloads.ts'
+import { SEES_LOOPBACK, seesRealPeer } from './real-peer.ts'
+import { withPort } from './shared-loopback.ts'
 
 const POLL_MS = 10
 /**

@@ -5,8 +5,8 @@
  */
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
-import { IS_SANDBOXED } from '../machine.js'
-import { PORT } from './port-choice.js'
+import { IS_SANDBOXED } from '../machine.ts'
+import { PORT } from './port-choice.ts'
 
 const NAMED_PORT = new RegExp(`(?<=:|port=)${PORT}(?=/?$)`)
 

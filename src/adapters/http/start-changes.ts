@@ -5,10 +5,10 @@
  * be a mere `chmod`, and only a hash from the end of the start can tell. A start may change a large database,
  * so those hashes are taken only from the first such doubt on, and the read that has raised it must run again.
  */
-import { hashFile } from '../file-blocks.js'
-import { hasSameContentStats } from '../files.js'
-import { isInMemory, SMALL_COPY_BYTES } from './copy-layout.js'
-import type { StateCopy } from './state-copy.js'
+import { hashFile } from '../file-blocks.ts'
+import { hasSameContentStats } from '../files.ts'
+import { isInMemory, SMALL_COPY_BYTES } from './copy-layout.ts'
+import type { StateCopy } from './state-copy.ts'
 
 export class StartChanges {
   /** A database stands for its journal and log too. The path of a folder ends with a slash. */

@@ -12,11 +12,11 @@
  * Spent rollback journals hold random bytes too, and are removed at the same time (see rollback-journal.ts).
  */
 
-import { listOpenFiles, type OpenFile } from '../machine.js'
-import { whileStopped } from '../quiet.js'
-import { holdsSpentJournal, removeSpentJournal } from '../rollback-journal.js'
-import { canCheckpoint, checkpointInPlace, findDatabases, journalModeOf, readGeneration } from '../wal.js'
-import { GENERATION_BYTES } from '../wal-index.js'
+import { listOpenFiles, type OpenFile } from '../machine.ts'
+import { whileStopped } from '../quiet.ts'
+import { holdsSpentJournal, removeSpentJournal } from '../rollback-journal.ts'
+import { canCheckpoint, checkpointInPlace, findDatabases, journalModeOf, readGeneration } from '../wal.ts'
+import { GENERATION_BYTES } from '../wal-index.ts'
 
 export class StateLogs {
   /**

@@ -7,8 +7,8 @@
 
 import { hash } from 'node:crypto'
 import * as fs from 'node:fs'
-import { TIMES_FILE } from '../../base/model/times-file.js'
-import { withFile } from '../file-blocks.js'
+import { TIMES_FILE } from '../../base/model/times-file.ts'
+import { withFile } from '../file-blocks.ts'
 
 const SLOT_BYTES = 32
 const KEY_BYTES = 16

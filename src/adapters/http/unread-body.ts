@@ -7,8 +7,8 @@
  * second request, with a forged `Hp-User`. Node.js would close too early for that header, which preloads.ts prevents.
  */
 import { setTimeout as delay } from 'node:timers/promises'
-import { runningNow } from '../../sdk/node/running-clock.js'
-import type { Connection } from './connection.js'
+import { runningNow } from '../../sdk/node/running-clock.ts'
+import type { Connection } from './connection.ts'
 
 /** A body of up to this size arrives in one packet with a usual head. */
 export const SMALL_BODY_BYTES = 16 * 1024

@@ -9,9 +9,9 @@
  *   the list that the library reads in each ledger.
  */
 import { existsSync, lstatSync, mkdirSync, readdirSync, rmdirSync } from 'node:fs'
-import { findWritten, hasSameStats, listEntries } from '../files.js'
-import { orElse } from '../machine.js'
-import type { AdapterOptions } from '../options.js'
+import { findWritten, hasSameStats, listEntries } from '../files.ts'
+import { orElse } from '../machine.ts'
+import type { AdapterOptions } from '../options.ts'
 
 const FOLDER = 'hp-files'
 

@@ -6,10 +6,10 @@
  * serves the networks whose files have none.
  */
 import { hash } from 'node:crypto'
-import type { Entries } from '../files.js'
-import { LONG_AGO } from '../mirror-code.js'
-import { headerOf } from './headers.js'
-import type { HttpResponse } from './message.js'
+import type { Entries } from '../files.ts'
+import { LONG_AGO } from '../mirror-code.ts'
+import { headerOf } from './headers.ts'
+import type { HttpResponse } from './message.ts'
 
 /** The tracer numbers a server's files anew in each start, within this range (src/contract/native/tracer/files.c). */
 const TRACED_INODES = { least: 2 ** 40, end: 2 ** 40 + 2 ** 39 }

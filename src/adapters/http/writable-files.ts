@@ -12,14 +12,14 @@
  */
 import * as fs from 'node:fs'
 import { createRequire } from 'node:module'
-import { ASKS_FOR_DISK, CLOSE_WATCH, type CloseWatch, MEMORY_WATCH } from '../../base/model/close-watch.js'
-import { READ_QUIETLY, readStart, withFile } from '../file-blocks.js'
-import { hasCoarseTime, nextFileTime } from '../file-clock.js'
-import { listMappedPaths, listOpenFiles, orElse } from '../machine.js'
-import { parentOf } from '../mirror-plan.js'
-import { warnOperator } from '../program.js'
-import { isInMemory } from './copy-layout.js'
-import type { FolderWatch } from './folder-watch.js'
+import { ASKS_FOR_DISK, CLOSE_WATCH, type CloseWatch, MEMORY_WATCH } from '../../base/model/close-watch.ts'
+import { READ_QUIETLY, readStart, withFile } from '../file-blocks.ts'
+import { hasCoarseTime, nextFileTime } from '../file-clock.ts'
+import { listMappedPaths, listOpenFiles, orElse } from '../machine.ts'
+import { parentOf } from '../mirror-plan.ts'
+import { warnOperator } from '../program.ts'
+import { isInMemory } from './copy-layout.ts'
+import type { FolderWatch } from './folder-watch.ts'
 
 const { O_APPEND, O_RDWR } = fs.constants
 /** A copy leaves the memory once its comparisons have exceeded `eachScan` by `excess` in all. */

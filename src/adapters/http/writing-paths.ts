@@ -4,7 +4,7 @@
  * with `!` is an exception, whose paths always stay reads. The option `reads` has the same patterns, for POSTs that
  * are tried as reads.
  */
-import { type HttpRequest, isSafe } from './message.js'
+import { type HttpRequest, isSafe } from './message.ts'
 
 export const WRITING_PATHS_MAX = 64
 

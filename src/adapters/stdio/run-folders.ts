@@ -7,11 +7,11 @@
 import { spawnSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { dirname } from 'node:path'
-import { BYTECODE } from '../data.js'
-import { PYTHON_BYTECODE } from '../http/preloads.js'
-import { FIXED_FOLDER, IS_SANDBOXED, makePrivateFolder } from '../machine.js'
-import { TMP_PLACE } from '../mirror-code.js'
-import { PREBUILT } from './prebuilt.js'
+import { BYTECODE } from '../data.ts'
+import { PYTHON_BYTECODE } from '../http/preloads.ts'
+import { FIXED_FOLDER, IS_SANDBOXED, makePrivateFolder } from '../machine.ts'
+import { TMP_PLACE } from '../mirror-code.ts'
+import { PREBUILT } from './prebuilt.ts'
 
 export const HAS_HELPERS = IS_SANDBOXED && `write-guard-${process.arch}` in PREBUILT
 type Helper = 'entropy' | 'peer' | 'write-guard'

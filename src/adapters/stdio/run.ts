@@ -1,16 +1,16 @@
 /** One run of a command: starts it, collects its output within the limits, and ends what it leaves behind. */
 import { closeSync } from 'node:fs'
-import { runningNow, setRunningTimeout } from '../../sdk/node/running-clock.js'
-import { ANSWER_BYTES_MAX } from '../budget.js'
-import { IS_SANDBOXED, isAlive, listGroup, listSandboxed } from '../machine.js'
-import type { AdapterOptions } from '../options.js'
-import { failLedger, NOT_FOUND, type Start, signalQuietly, startProgram, warnOperator } from '../program.js'
-import { awaitEnd, endProcesses, Quiet } from '../quiet.js'
-import { world } from '../world.js'
-import type { CommandLine } from './command-line.js'
-import { ErrorStream } from './printed.js'
-import { HAS_HELPERS, type RunFolders } from './run-folders.js'
-import { openStreams } from './streams.js'
+import { runningNow, setRunningTimeout } from '../../sdk/node/running-clock.ts'
+import { ANSWER_BYTES_MAX } from '../budget.ts'
+import { IS_SANDBOXED, isAlive, listGroup, listSandboxed } from '../machine.ts'
+import type { AdapterOptions } from '../options.ts'
+import { failLedger, NOT_FOUND, type Start, signalQuietly, startProgram, warnOperator } from '../program.ts'
+import { awaitEnd, endProcesses, Quiet } from '../quiet.ts'
+import { world } from '../world.ts'
+import type { CommandLine } from './command-line.ts'
+import { ErrorStream } from './printed.ts'
+import { HAS_HELPERS, type RunFolders } from './run-folders.ts'
+import { openStreams } from './streams.ts'
 
 /** The limit on CPU time, as a multiple of the timeout. It kills a run whose adapter has died. */
 const ORPHAN_FACTOR = 16

@@ -3,11 +3,11 @@
  * other validators' proposals can carry them. See protocols/consensus.md, "Approval lists".
  */
 
-import type { ApprovalList, Hash } from '../model/index.js'
-import { decodeApprovals, encodeApprovals } from './approvals.js'
-import { decodeCanonical, hashOf, hashToBytes } from './canonical.js'
-import * as pb from './pb/consensus.js'
-import type { Signed } from './signed.js'
+import type { ApprovalList, Hash } from '../model/index.ts'
+import { decodeApprovals, encodeApprovals } from './approvals.ts'
+import { decodeCanonical, hashOf, hashToBytes } from './canonical.ts'
+import * as pb from './pb/consensus.ts'
+import type { Signed } from './signed.ts'
 
 /** A signed list with the most approvals, and its framing, stay below this size. */
 export const APPROVAL_LIST_BYTES = 2688

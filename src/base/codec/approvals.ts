@@ -3,8 +3,8 @@
  * adding a validator or setting a limit. Approvals travel in proposals and in approval lists.
  */
 
-import { targetOfApproval } from '../model/approval-target.js'
-import type { ConfigApproval, ConfigNumber } from '../model/index.js'
+import { targetOfApproval } from '../model/approval-target.ts'
+import type { ConfigApproval, ConfigNumber } from '../model/index.ts'
 import {
   bytesToHex,
   CodecError,
@@ -14,10 +14,10 @@ import {
   hexToBytes,
   KEY_BYTES,
   UINT32_MAX
-} from './canonical.js'
-import { CONFIG_RANGES } from './limits.js'
-import type * as pb from './pb/consensus.js'
-import { ConsensusConfig } from './pb/ledger.js'
+} from './canonical.ts'
+import { CONFIG_RANGES } from './limits.ts'
+import type * as pb from './pb/consensus.ts'
+import { ConsensusConfig } from './pb/ledger.ts'
 
 /** The config's numeric settings, each with its field number in ledger.proto. */
 export const CONFIG_NUMBERS = Object.fromEntries(

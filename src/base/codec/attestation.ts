@@ -3,12 +3,12 @@
  * answer users before the next ledger closes. Proposals share the encoding of the result.
  */
 
-import type { Attestation, ExecutionResult, Hash } from '../model/index.js'
-import { CodecError, decodeCanonical, hashOf, hashToBytes } from './canonical.js'
-import { decodeConsensusConfig, encodeConsensusConfig } from './genesis.js'
-import { configHashOf } from './hashes.js'
-import * as pb from './pb/consensus.js'
-import { reportFromPb, reportToPb } from './retry.js'
+import type { Attestation, ExecutionResult, Hash } from '../model/index.ts'
+import { CodecError, decodeCanonical, hashOf, hashToBytes } from './canonical.ts'
+import { decodeConsensusConfig, encodeConsensusConfig } from './genesis.ts'
+import { configHashOf } from './hashes.ts'
+import * as pb from './pb/consensus.ts'
+import { reportFromPb, reportToPb } from './retry.ts'
 
 /** Five hashes and two numbers take less. A result that asks for a config is never attested. */
 const PAYLOAD_BYTES = 256

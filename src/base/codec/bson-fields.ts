@@ -2,7 +2,7 @@
  * Reads the top level of a BSON document (bsonspec.org, version 1.1). All validators must judge a document alike for
  * ever. What a library accepts would depend on its version and, for nested documents, on the size of the stack.
  */
-import { CodecError } from './canonical.js'
+import { CodecError } from './canonical.ts'
 
 const BINARY = 0x05
 const INT32 = 0x10

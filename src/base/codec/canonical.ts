@@ -4,13 +4,13 @@
  * and every refusal is a `CodecError`.
  */
 
-import { toHex } from '../crypto/hex.js'
-import { CodecError } from './error.js'
-import type { MessageType } from './protobuf/message-type.js'
-import { Reader, TooManyElements } from './protobuf/reader.js'
-import type { Limits, Message } from './protobuf/schema.js'
+import { toHex } from '../crypto/hex.ts'
+import { CodecError } from './error.ts'
+import type { MessageType } from './protobuf/message-type.ts'
+import { Reader, TooManyElements } from './protobuf/reader.ts'
+import type { Limits, Message } from './protobuf/schema.ts'
 
-export { CodecError, type CodecErrorCode, unlessMalformed } from './error.js'
+export { CodecError, type CodecErrorCode, unlessMalformed } from './error.ts'
 
 export const HASH_BYTES = 32
 export const KEY_BYTES = 32

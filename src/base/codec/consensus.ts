@@ -4,13 +4,13 @@
  * checked here; the receiver verifies the signatures. protocols/consensus.proto defines the messages.
  */
 
-import type { Candidate, Hash, PublicKey, VoteSet } from '../model/index.js'
-import { CodecError, checkLength, decodeCanonical, hashOf, hashToBytes, SIGNATURE_BYTES } from './canonical.js'
-import { LIMITS } from './limits.js'
-import * as pb from './pb/consensus.js'
-import { PROPOSAL_LIMITS } from './proposal.js'
-import { fromPbSigned, type Signed, toPbSigned } from './signed.js'
-import type { VoteContent } from './signing.js'
+import type { Candidate, Hash, PublicKey, VoteSet } from '../model/index.ts'
+import { CodecError, checkLength, decodeCanonical, hashOf, hashToBytes, SIGNATURE_BYTES } from './canonical.ts'
+import { LIMITS } from './limits.ts'
+import * as pb from './pb/consensus.ts'
+import { PROPOSAL_LIMITS } from './proposal.ts'
+import { fromPbSigned, type Signed, toPbSigned } from './signed.ts'
+import type { VoteContent } from './signing.ts'
 
 /** A signed proposal on the wire, with the parts that are sent along. */
 export interface ProposalMessage {

@@ -2,12 +2,12 @@
  * Encodes and hashes the records of the deduplication log, which lists the batches of requests that each ledger has
  * included, so that none runs twice. On the wire they are called taken records. See protocols/requests.md.
  */
-import { toHex } from '../crypto/hex.js'
-import { taggedHash } from '../crypto/index.js'
-import type { DedupLink, DedupRecord } from '../model/index.js'
-import { bytesToHex, CodecError, decodeCanonical, HASH_BYTES, hexToBytes } from './canonical.js'
-import { LIMITS } from './limits.js'
-import * as pb from './pb/ledger.js'
+import { toHex } from '../crypto/hex.ts'
+import { taggedHash } from '../crypto/index.ts'
+import type { DedupLink, DedupRecord } from '../model/index.ts'
+import { bytesToHex, CodecError, decodeCanonical, HASH_BYTES, hexToBytes } from './canonical.ts'
+import { LIMITS } from './limits.ts'
+import * as pb from './pb/ledger.ts'
 
 const HASH_DOMAIN = 'hp-p2p/taken/1'
 

@@ -4,12 +4,12 @@
  */
 
 import * as v from 'valibot'
-import type { Hash, PublicKey } from '../model/index.js'
-import { CodecError } from './canonical.js'
-import { decodeVotePayload } from './consensus.js'
-import { decodeProposalPayload } from './proposal.js'
-import { isSignatureValid, type Signed } from './signed.js'
-import { SIGNING_DOMAINS } from './signing.js'
+import type { Hash, PublicKey } from '../model/index.ts'
+import { CodecError } from './canonical.ts'
+import { decodeVotePayload } from './consensus.ts'
+import { decodeProposalPayload } from './proposal.ts'
+import { isSignatureValid, type Signed } from './signed.ts'
+import { SIGNING_DOMAINS } from './signing.ts'
 
 export const EVIDENCE_FORMAT = 'hp-p2p/equivocation/1'
 

@@ -1,4 +1,4 @@
-import { CodedError } from '../util/coded-error.js'
+import { CodedError } from '../util/coded-error.ts'
 
 /**
  * `malformed`: the bytes are another message, or a field has the wrong length. `not-canonical`: the bytes are readable,

@@ -4,7 +4,7 @@
  * id, a kind, the escaped payload and a line feed. See protocols/messages.md.
  */
 
-import { END, escapedLength, removeEscapes, START, writeEscaped } from './escapes.js'
+import { END, escapedLength, removeEscapes, START, writeEscaped } from './escapes.ts'
 
 export type FrameKind = 'request' | 'confirm' | 'text' | 'json' | 'bytes' | 'error'
 

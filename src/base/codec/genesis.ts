@@ -4,10 +4,10 @@
  * their hashes.
  */
 
-import { checkKey } from '../crypto/index.js'
-import { numberOf } from '../model/config-numbers.js'
-import type { ConfigNumber, ConsensusConfig, Genesis, PublicKey } from '../model/index.js'
-import { WIRE, wireOf } from '../model/wire.js'
+import { checkKey } from '../crypto/index.ts'
+import { numberOf } from '../model/config-numbers.ts'
+import type { ConfigNumber, ConsensusConfig, Genesis, PublicKey } from '../model/index.ts'
+import { WIRE, wireOf } from '../model/wire.ts'
 import {
   bytesToHex,
   CodecError,
@@ -19,9 +19,9 @@ import {
   hexToBytes,
   KEY_BYTES,
   UINT32_MAX
-} from './canonical.js'
-import { CONFIG_RANGES, LIMITS } from './limits.js'
-import * as pb from './pb/ledger.js'
+} from './canonical.ts'
+import { CONFIG_RANGES, LIMITS } from './limits.ts'
+import * as pb from './pb/ledger.ts'
 
 /** Version of the genesis, and with it of every rule that members of a network must share. */
 const GENESIS_VERSION = 3

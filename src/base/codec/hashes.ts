@@ -4,7 +4,7 @@
  * change here is a change of the protocol. See protocols/ledger.md, "Hashes".
  */
 
-import { blake3Hex, taggedHash } from '../crypto/index.js'
+import { blake3Hex, taggedHash } from '../crypto/index.ts'
 import type {
   ConsensusConfig,
   Genesis,
@@ -14,18 +14,18 @@ import type {
   LedgerInput,
   PublicKey,
   UserOutput
-} from '../model/index.js'
-import { rulesOf } from '../model/inputs/index.js'
-import { ANSWERS_KEY } from '../model/reserved-keys.js'
-import { carriedIn, type Retry } from '../model/retry.js'
-import { checkInteger, HASH_BYTES, hashToBytes, hexToBytes, KEY_BYTES, writeHash } from './canonical.js'
-import { encodeConsensusConfig, encodeGenesis } from './genesis.js'
-import { encodeLedgerHeader, RESULT_STATUSES } from './header.js'
-import { sortOutputs } from './outputs.js'
-import * as pb from './pb/ledger.js'
-import { AnswersRecord } from './receipts/answers-record.js'
-import { encodeSummary, SUMMARY_BYTES, SUMMARY_DOMAIN } from './receipts/header-summary.js'
-import { retryToPb } from './retry.js'
+} from '../model/index.ts'
+import { rulesOf } from '../model/inputs/index.ts'
+import { ANSWERS_KEY } from '../model/reserved-keys.ts'
+import { carriedIn, type Retry } from '../model/retry.ts'
+import { checkInteger, HASH_BYTES, hashToBytes, hexToBytes, KEY_BYTES, writeHash } from './canonical.ts'
+import { encodeConsensusConfig, encodeGenesis } from './genesis.ts'
+import { encodeLedgerHeader, RESULT_STATUSES } from './header.ts'
+import { sortOutputs } from './outputs.ts'
+import * as pb from './pb/ledger.ts'
+import { AnswersRecord } from './receipts/answers-record.ts'
+import { encodeSummary, SUMMARY_BYTES, SUMMARY_DOMAIN } from './receipts/header-summary.ts'
+import { retryToPb } from './retry.ts'
 
 /** Domain of each hash; a zero byte and the hashed bytes follow. */
 const HASH_DOMAINS = {

@@ -3,7 +3,7 @@
  * "LedgerHeader".
  */
 
-import type { AgreedResult, LedgerHeader } from '../model/index.js'
+import type { AgreedResult, LedgerHeader } from '../model/index.ts'
 import {
   bytesToHex,
   CodecError,
@@ -13,11 +13,11 @@ import {
   decodeCanonical,
   HASH_BYTES,
   hexToBytes
-} from './canonical.js'
-import { fromPbDedupLink, toPbDedupLink } from './dedup-record.js'
-import { checkVersion } from './genesis.js'
-import { LIMITS } from './limits.js'
-import * as pb from './pb/ledger.js'
+} from './canonical.ts'
+import { fromPbDedupLink, toPbDedupLink } from './dedup-record.ts'
+import { checkVersion } from './genesis.ts'
+import { LIMITS } from './limits.ts'
+import * as pb from './pb/ledger.ts'
 
 /** Version of the ledger header. */
 const LEDGER_VERSION = 3

@@ -1,5 +1,5 @@
-import { PUBLIC_KEY_BYTES, taggedHash } from '../crypto/index.js'
-import type { Hash, PublicKey } from '../model/index.js'
+import { PUBLIC_KEY_BYTES, taggedHash } from '../crypto/index.ts'
+import type { Hash, PublicKey } from '../model/index.ts'
 
 const INPUT_DOMAIN = 'hp-p2p/input/1'
 const HEX_32_BYTES = /^[0-9a-f]{64}$/

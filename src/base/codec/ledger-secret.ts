@@ -2,9 +2,9 @@
  * Derives a ledger's secret: a seed for a program's random numbers that all nodes share and no user can compute. It is
  * a hash over the ledger's proposals, which their validators salt. protocols/ledger.md, "The secret", has the argument.
  */
-import { type Signer, taggedHash } from '../crypto/index.js'
-import type { Hash, LedgerHeader } from '../model/index.js'
-import { PROPOSAL_LIMITS } from './proposal.js'
+import { type Signer, taggedHash } from '../crypto/index.ts'
+import type { Hash, LedgerHeader } from '../model/index.ts'
+import { PROPOSAL_LIMITS } from './proposal.ts'
 
 const SALT_DOMAIN = 'hp-p2p/proposal-salt/1'
 const SECRET_DOMAIN = 'hp-p2p/ledger-secret/1'

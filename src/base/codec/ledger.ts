@@ -1,8 +1,8 @@
 /** Ledgers as bytes and the hashes over them; protocols/ledger.md is the specification. */
 
-export * from './approvals.js'
-export * from './genesis.js'
-export * from './hashes.js'
-export * from './header.js'
-export * from './outputs.js'
-export * from './record.js'
+export * from './approvals.ts'
+export * from './genesis.ts'
+export * from './hashes.ts'
+export * from './header.ts'
+export * from './outputs.ts'
+export * from './record.ts'

@@ -3,7 +3,7 @@
  * same limits, or one would refuse a message that the others accept.
  */
 
-import type { ConfigNumber } from '../model/index.js'
+import type { ConfigNumber } from '../model/index.ts'
 
 const KIB = 1024
 const MIB = 1024 * KIB

@@ -3,11 +3,11 @@
  * talk to each other during one execution.
  */
 
-import type { Hash } from '../model/index.js'
-import { bytesToHex, CodecError, decodeCanonical, HASH_BYTES, hexToBytes } from './canonical.js'
-import * as pbConsensus from './pb/consensus.js'
-import * as pb from './pb/npl.js'
-import { fromPbSigned, type Signed } from './signed.js'
+import type { Hash } from '../model/index.ts'
+import { bytesToHex, CodecError, decodeCanonical, HASH_BYTES, hexToBytes } from './canonical.ts'
+import * as pbConsensus from './pb/consensus.ts'
+import * as pb from './pb/npl.ts'
+import { fromPbSigned, type Signed } from './signed.ts'
 
 /** Largest data of one party line message, and of its envelope. */
 const NPL_DATA_BYTES = 131_072

@@ -3,8 +3,8 @@
  * canonical order, because the next ledger agrees on its hash.
  */
 
-import type { ConsensusConfig, UserOutput } from '../model/index.js'
-import { ANSWERS_KEY, isReservedKey, RESERVED_KEYS } from '../model/reserved-keys.js'
+import type { ConsensusConfig, UserOutput } from '../model/index.ts'
+import { ANSWERS_KEY, isReservedKey, RESERVED_KEYS } from '../model/reserved-keys.ts'
 import {
   bytesToHex,
   CodecError,
@@ -13,9 +13,9 @@ import {
   decodeCanonical,
   hexToBytes,
   KEY_BYTES
-} from './canonical.js'
-import { LIMITS } from './limits.js'
-import * as pb from './pb/ledger.js'
+} from './canonical.ts'
+import { LIMITS } from './limits.ts'
+import * as pb from './pb/ledger.ts'
 
 /** The record of the most requests that a ledger can hold fits, and so does an output list with it. */
 export const ANSWERS_RECORD_BYTES = 3.5 * 1024 * 1024

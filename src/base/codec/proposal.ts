@@ -5,11 +5,11 @@
  * protocols/consensus.md, "Proposals and their parts".
  */
 
-import { taggedHash } from '../crypto/index.js'
-import type { Hash, Proposal, ProposalUser } from '../model/index.js'
-import { APPROVAL_LIST_BYTES } from './approval-list.js'
-import { decodeApprovals, encodeApprovals } from './approvals.js'
-import { fromPbResult, toPbResult } from './attestation.js'
+import { taggedHash } from '../crypto/index.ts'
+import type { Hash, Proposal, ProposalUser } from '../model/index.ts'
+import { APPROVAL_LIST_BYTES } from './approval-list.ts'
+import { decodeApprovals, encodeApprovals } from './approvals.ts'
+import { fromPbResult, toPbResult } from './attestation.ts'
 import {
   bytesToHex,
   CodecError,
@@ -22,10 +22,10 @@ import {
   hexToBytes,
   KEY_BYTES,
   SIGNATURE_BYTES
-} from './canonical.js'
-import { LIMITS } from './limits.js'
-import * as pb from './pb/consensus.js'
-import { fromPbSigned, type Signed, toPbSigned } from './signed.js'
+} from './canonical.ts'
+import { LIMITS } from './limits.ts'
+import * as pb from './pb/consensus.ts'
+import { fromPbSigned, type Signed, toPbSigned } from './signed.ts'
 
 export const PROPOSAL_LIMITS = {
   /** Connected users of one node that one proposal may name. */

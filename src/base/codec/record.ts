@@ -12,9 +12,9 @@ import type {
   LedgerInput,
   PublicKey,
   VoteSignature
-} from '../model/index.js'
-import { signatureOf } from '../model/inputs/index.js'
-import { carriedIn } from '../model/retry.js'
+} from '../model/index.ts'
+import { signatureOf } from '../model/inputs/index.ts'
+import { carriedIn } from '../model/retry.ts'
 import {
   bytesToHex,
   CodecError,
@@ -29,16 +29,16 @@ import {
   SIGNATURE_BYTES,
   UINT32_MAX,
   writeHash
-} from './canonical.js'
-import { decodeConsensusConfig, encodeConsensusConfig } from './genesis.js'
-import { ledgerHashOfBytes } from './hashes.js'
-import { decodeLedgerHeader, encodeLedgerHeader } from './header.js'
-import { LIMITS, RETRY_LIMITS } from './limits.js'
-import * as pb from './pb/ledger.js'
-import { isRequestBatch } from './request-batch.js'
-import { retryFromPb, retryToPb } from './retry.js'
-import { openBatch } from './signed-batch.js'
-import { openSignedInput } from './signed-input.js'
+} from './canonical.ts'
+import { decodeConsensusConfig, encodeConsensusConfig } from './genesis.ts'
+import { ledgerHashOfBytes } from './hashes.ts'
+import { decodeLedgerHeader, encodeLedgerHeader } from './header.ts'
+import { LIMITS, RETRY_LIMITS } from './limits.ts'
+import * as pb from './pb/ledger.ts'
+import { isRequestBatch } from './request-batch.ts'
+import { retryFromPb, retryToPb } from './retry.ts'
+import { openBatch } from './signed-batch.ts'
+import { openSignedInput } from './signed-input.ts'
 
 export type LedgerBody = Pick<Ledger, 'users' | 'inputs' | 'retry'>
 

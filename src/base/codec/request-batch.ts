@@ -1,6 +1,6 @@
 /** The bytes that a user signs for a batch of requests, as protocols/requests.md describes. Browsers load this file. */
-import type { Hash } from '../model/index.js'
-import { CodecError } from './error.js'
+import type { Hash } from '../model/index.ts'
+import { CodecError } from './error.ts'
 
 export const REQUEST_BATCH = {
   /** Messages of one batch. */

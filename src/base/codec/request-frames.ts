@@ -7,8 +7,8 @@
  * The code works on single bytes, because it runs for every request of every ledger.
  */
 
-import type { Hash, RequestAnswer } from '../model/index.js'
-import { END, escapedLength, removeEscapes, START, writeEscaped } from './escapes.js'
+import type { Hash, RequestAnswer } from '../model/index.ts'
+import { END, escapedLength, removeEscapes, START, writeEscaped } from './escapes.ts'
 
 const SPACE = 0x20
 const ZERO = 0x30

@@ -2,12 +2,12 @@
  * Encodes the groups of inputs that a ledger carries for a retry, and a validator's report of which request made an
  * execution fail. protocols/retries.md is the specification.
  */
-import type { LedgerInput, PublicKey } from '../model/index.js'
-import { type RequestReport, type Retry, STOP_CAUSES, type Stop } from '../model/retry.js'
-import { bytesToHex, CodecError, checkCount, checkInteger, hexToBytes, KEY_BYTES, UINT32_MAX } from './canonical.js'
-import { RETRY_LIMITS } from './limits.js'
-import type { RequestReport as PbReport } from './pb/consensus.js'
-import type * as pb from './pb/ledger.js'
+import type { LedgerInput, PublicKey } from '../model/index.ts'
+import { type RequestReport, type Retry, STOP_CAUSES, type Stop } from '../model/retry.ts'
+import { bytesToHex, CodecError, checkCount, checkInteger, hexToBytes, KEY_BYTES, UINT32_MAX } from './canonical.ts'
+import { RETRY_LIMITS } from './limits.ts'
+import type { RequestReport as PbReport } from './pb/consensus.ts'
+import type * as pb from './pb/ledger.ts'
 
 function stopToPb({ index, cause }: Stop): pb.Stop {
   return { index: checkInteger(index, 0, UINT32_MAX, 'stop: index'), cause: STOP_CAUSES.indexOf(cause) + 1 }

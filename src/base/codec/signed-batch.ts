@@ -2,12 +2,12 @@
  * Turns a user's signed batch of requests into an input of proposals and ledgers. It derives the batch's id and, for an
  * idempotent batch, the deduplication key, which the formats call its claim.
  */
-import { toHex } from '../crypto/hex.js'
-import { taggedHash } from '../crypto/index.js'
-import type { Hash, LedgerInput, PublicKey } from '../model/index.js'
-import type { BatchSignature } from '../model/inputs/batch.js'
-import { checkLength, hexToBytes, KEY_BYTES, SIGNATURE_BYTES } from './canonical.js'
-import { scanRequestBatch } from './request-batch.js'
+import { toHex } from '../crypto/hex.ts'
+import { taggedHash } from '../crypto/index.ts'
+import type { Hash, LedgerInput, PublicKey } from '../model/index.ts'
+import type { BatchSignature } from '../model/inputs/batch.ts'
+import { checkLength, hexToBytes, KEY_BYTES, SIGNATURE_BYTES } from './canonical.ts'
+import { scanRequestBatch } from './request-batch.ts'
 
 const ID_DOMAIN = 'hp-p2p/request-id/1'
 const CLAIM_DOMAIN = 'hp-p2p/request-claim/1'

@@ -1,14 +1,14 @@
 /** Inputs that their users have signed, in HotPocket's containers. protocols/consensus.md has the rules. */
 
 import { isUtf8 } from 'node:buffer'
-import { blake3Hex, verifySignature } from '../crypto/index.js'
-import type { Verify } from '../crypto/keys.js'
-import type { Input } from '../model/index.js'
-import { isSigned, signatureOf } from '../model/inputs/index.js'
-import { parseJson } from '../util/json.js'
-import { readBsonFields } from './bson-fields.js'
-import { CodecError, checkLength, SIGNATURE_BYTES } from './canonical.js'
-import { isSimpleContainer, STRUCTURE_BOUNDS, STRUCTURE_BYTES } from './structure.js'
+import { blake3Hex, verifySignature } from '../crypto/index.ts'
+import type { Verify } from '../crypto/keys.ts'
+import type { Input } from '../model/index.ts'
+import { isSigned, signatureOf } from '../model/inputs/index.ts'
+import { parseJson } from '../util/json.ts'
+import { readBsonFields } from './bson-fields.ts'
+import { CodecError, checkLength, SIGNATURE_BYTES } from './canonical.ts'
+import { isSimpleContainer, STRUCTURE_BOUNDS, STRUCTURE_BYTES } from './structure.ts'
 
 export interface InputContainer {
   input: Uint8Array

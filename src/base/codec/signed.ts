@@ -3,11 +3,11 @@
  * a message can be verified and relayed without encoding it again.
  */
 
-import { type Signer, verifySignature } from '../crypto/index.js'
-import type { PublicKey } from '../model/index.js'
-import { bytesToHex, CodecError, checkLength, hexToBytes, KEY_BYTES, SIGNATURE_BYTES } from './canonical.js'
-import * as pb from './pb/consensus.js'
-import { type SigningDomain, signingBytes } from './signing.js'
+import { type Signer, verifySignature } from '../crypto/index.ts'
+import type { PublicKey } from '../model/index.ts'
+import { bytesToHex, CodecError, checkLength, hexToBytes, KEY_BYTES, SIGNATURE_BYTES } from './canonical.ts'
+import * as pb from './pb/consensus.ts'
+import { type SigningDomain, signingBytes } from './signing.ts'
 
 /** Exact bytes with the key and signature that vouch for them. */
 export interface Signed {

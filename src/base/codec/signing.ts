@@ -1,8 +1,8 @@
 /** Defines the bytes that nodes sign: a domain that names the kind of message, and then the payload. */
 
-import type { Hash, Vote, VoteKind } from '../model/index.js'
-import { CodecError, checkInteger, HASH_BYTES, hexToBytes, UINT32_MAX } from './canonical.js'
-import * as pb from './pb/consensus.js'
+import type { Hash, Vote, VoteKind } from '../model/index.ts'
+import { CodecError, checkInteger, HASH_BYTES, hexToBytes, UINT32_MAX } from './canonical.ts'
+import * as pb from './pb/consensus.ts'
 
 /** Domain of each signature: a signature made for one purpose never passes for another. */
 export const SIGNING_DOMAINS = {

@@ -2,8 +2,8 @@
  * Bounds the cost of parsing an untrusted JSON or BSON document, by measuring it first. These checks also decide
  * whether a signed input is valid, so they are rules of consensus and must be equal on all nodes.
  */
-import { fitsJsonBounds, type JsonBounds } from '../util/json.js'
-import { bsonValueBytes } from './bson-fields.js'
+import { fitsJsonBounds, type JsonBounds } from '../util/json.ts'
+import { bsonValueBytes } from './bson-fields.ts'
 
 /** The limit for a message apart from its strings and binaries. Megabytes of tiny values would stall the parsers. */
 export const STRUCTURE_BYTES = 8192

@@ -3,8 +3,8 @@
  * other nodes can verify that the user really connected to the proposer, and can compute the same input ids.
  * See protocols/users.md, "The proof of a user".
  */
-import { isPublicKey, SIGNATURE_BYTES, taggedHash, verifySignature } from '../crypto/index.js'
-import type { Hash, PublicKey, UserProof } from '../model/index.js'
+import { isPublicKey, SIGNATURE_BYTES, taggedHash, verifySignature } from '../crypto/index.ts'
+import type { Hash, PublicKey, UserProof } from '../model/index.ts'
 
 const CHALLENGE_DOMAIN = 'hp-p2p/user-challenge/1'
 

@@ -6,8 +6,8 @@
  * the program's files, and is therefore the same on all nodes.
  */
 import { statSync } from 'node:fs'
-import { BoundedMap } from '../util/collections/index.js'
-import { findTexts, listFilesBelow } from '../util/file-texts.js'
+import { BoundedMap } from '../util/collections/index.ts'
+import { findTexts, listFilesBelow } from '../util/file-texts.ts'
 
 const EDITIONS = ['0.3', '0.4', '0.5', '0.6'] as const
 export type Edition = (typeof EDITIONS)[number]

@@ -5,8 +5,8 @@
  * A copy may be bundled, minified or compiled, so it is recognised by string constants. A program may also hold this
  * whole package, of which many files have some of them. So a file counts only if it has the store and the start.
  */
-import { findTexts, listFilesBelow } from '../util/file-texts.js'
-import { STORE, statementOf } from './edition.js'
+import { findTexts, listFilesBelow } from '../util/file-texts.ts'
+import { STORE, statementOf } from './edition.ts'
 
 /** It is joined here, so that this file is not taken for a library. */
 const START = ['fdlist interface', 'must start this contract'].join(' ')

@@ -1,7 +1,7 @@
 /** Loads the native BLAKE3 library, or falls back to JavaScript on a machine for which no native build is installed. */
 import { createRequire } from 'node:module'
 import { blake3 as portableBlake3 } from '@noble/hashes/blake3.js'
-import { orElse } from '../util/thrown.js'
+import { orElse } from '../util/thrown.ts'
 
 export interface Blake3Hasher {
   reset(): void

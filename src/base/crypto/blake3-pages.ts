@@ -6,7 +6,7 @@
  * them by sections 2.4 and 2.5 of BLAKE3's specification. The result equals `blake3(block)`.
  */
 
-import { type Compress, compileCompression, LANES, VALUE_BYTES } from './blake3-compression.js'
+import { type Compress, compileCompression, LANES, VALUE_BYTES } from './blake3-compression.ts'
 
 const CHUNK_BYTES = 1024
 /** The chunks of a page are hashed side by side. */

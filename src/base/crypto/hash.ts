@@ -3,8 +3,8 @@
  * is safe because each of them runs to its end synchronously.
  */
 
-import type { Hash } from '../model/index.js'
-import { BLAKE3 } from './blake3-library.js'
+import type { Hash } from '../model/index.ts'
+import { BLAKE3 } from './blake3-library.ts'
 
 /** The shared hasher returns strings, because a Buffer made by native code is costly to collect. */
 const shared = new BLAKE3.Blake3Hasher()

@@ -1,7 +1,7 @@
-export { BLAKE3_WARNINGS } from './blake3-library.js'
-export { BLOCK_PAGES, PAGE_BYTES, PAGE_VALUES_BYTES, PageHasher } from './blake3-pages.js'
-export { blake3, blake3Hex, CHECKSUM_BYTES, checksumOf, createHasher, taggedHash } from './hash.js'
-export { toHex } from './hex.js'
+export { BLAKE3_WARNINGS } from './blake3-library.ts'
+export { BLOCK_PAGES, PAGE_BYTES, PAGE_VALUES_BYTES, PageHasher } from './blake3-pages.ts'
+export { blake3, blake3Hex, CHECKSUM_BYTES, checksumOf, createHasher, taggedHash } from './hash.ts'
+export { toHex } from './hex.ts'
 export {
   createKeyPair,
   isKeyPair,
@@ -10,5 +10,5 @@ export {
   SIGNATURE_BYTES,
   Signer,
   verifySignature
-} from './keys.js'
-export { checkKey, isPublicKey } from './weak-keys.js'
+} from './keys.ts'
+export { checkKey, isPublicKey } from './weak-keys.ts'

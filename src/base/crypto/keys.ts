@@ -4,11 +4,11 @@
  */
 
 import { createHmac, createPrivateKey, createPublicKey, type KeyObject, randomBytes, sign, verify } from 'node:crypto'
-import type { PublicKey } from '../model/index.js'
-import { BoundedMap } from '../util/collections/index.js'
-import { toHex } from './hex.js'
-import { loadSodium } from './sodium.js'
-import { isPublicKey, isSmallOrder } from './weak-keys.js'
+import type { PublicKey } from '../model/index.ts'
+import { BoundedMap } from '../util/collections/index.ts'
+import { toHex } from './hex.ts'
+import { loadSodium } from './sodium.ts'
+import { isPublicKey, isSmallOrder } from './weak-keys.ts'
 
 /** DER prefixes of an ed25519 key (RFC 8410); the raw 32 bytes follow. */
 const PKCS8_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex')

@@ -1,5 +1,5 @@
 import { createRequire } from 'node:module'
-import { orElse } from '../util/thrown.js'
+import { orElse } from '../util/thrown.ts'
 
 /** The calls of libsodium that the node uses. */
 export interface Sodium {

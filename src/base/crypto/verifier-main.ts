@@ -1,7 +1,7 @@
 /** The program of `VerifierThread`. Each message holds several signatures, and is answered with a verdict for each. */
 import { parentPort } from 'node:worker_threads'
-import { PUBLIC_KEY_BYTES, SIGNATURE_BYTES, verifySignature } from './keys.js'
-import type { VerifierJob, VerifierReply } from './verifier-thread.js'
+import { PUBLIC_KEY_BYTES, SIGNATURE_BYTES, verifySignature } from './keys.ts'
+import type { VerifierJob, VerifierReply } from './verifier-thread.ts'
 
 const CONTENT_AT = PUBLIC_KEY_BYTES + SIGNATURE_BYTES
 

@@ -6,8 +6,8 @@
  * guess at what will be checked, therefore costs only time.
  */
 import { availableParallelism } from 'node:os'
-import { type Verify, verifySignature } from './keys.js'
-import { type SignedContent, VerifierThread } from './verifier-thread.js'
+import { type Verify, verifySignature } from './keys.ts'
+import { type SignedContent, VerifierThread } from './verifier-thread.ts'
 
 /** Each thread takes memory, and the main thread cannot keep more of them busy. */
 const THREADS_MAX = 16

@@ -5,9 +5,9 @@
  */
 import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
-import type { PublicKey } from '../model/index.js'
-import { PACKAGE_DIR } from '../util/package.js'
-import { PUBLIC_KEY_BYTES, SIGNATURE_BYTES } from './keys.js'
+import type { PublicKey } from '../model/index.ts'
+import { PACKAGE_DIR } from '../util/package.ts'
+import { PUBLIC_KEY_BYTES, SIGNATURE_BYTES } from './keys.ts'
 
 const PROGRAM = join(PACKAGE_DIR, 'dist/program/verifier.cjs')
 const CONTENT_AT = PUBLIC_KEY_BYTES + SIGNATURE_BYTES

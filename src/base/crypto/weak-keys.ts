@@ -3,7 +3,7 @@
  * signature, and non-canonical encodings, on which libraries disagree.
  */
 
-import type { PublicKey } from '../model/index.js'
+import type { PublicKey } from '../model/index.ts'
 
 /**
  * The points of order 1, 2, 4 and 8 in every encoding, without the sign bit: the canonical ones, then those of y = 0 and

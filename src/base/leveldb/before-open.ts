@@ -6,10 +6,10 @@
 import { readdir, readFile, rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
-import { syncDir } from '../util/durable-file.js'
-import { isAbsence, makeDirs, statOrNull } from '../util/files.js'
-import { errorCodeOf } from '../util/thrown.js'
-import { LOST, logsAmong, logsWithSpares, numberOf, spareOf } from './file-names.js'
+import { syncDir } from '../util/durable-file.ts'
+import { isAbsence, makeDirs, statOrNull } from '../util/files.ts'
+import { errorCodeOf } from '../util/thrown.ts'
+import { LOST, logsAmong, logsWithSpares, numberOf, spareOf } from './file-names.ts'
 
 /** A manifest has the format of LevelDB's doc/log_format.md. A record begins with a checksum, a length and a type. */
 const BLOCK_BYTES = 32_768

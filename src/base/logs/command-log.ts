@@ -1,5 +1,5 @@
 import { type Logger, pino } from 'pino'
-import { parseJson } from '../util/json.js'
+import { parseJson } from '../util/json.ts'
 
 /** The log of a command that opens a node's stores. It stays silent, except to say where a repair has put data. */
 export function commandLog(): Logger {

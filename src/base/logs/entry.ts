@@ -1,7 +1,7 @@
 /** Turns a line of the node's JSON log (pino) into compact text for `hp-p2p logs` and the web console. */
 
-import { tryParseJson } from '../util/json.js'
-import type { LogSource } from './reader.js'
+import { tryParseJson } from '../util/json.ts'
+import type { LogSource } from './reader.ts'
 
 const LEVELS: Record<number, string> = { 10: 'trace', 20: 'debug', 30: 'info', 40: 'warn', 50: 'error', 60: 'fatal' }
 const OWN_FIELDS = new Set(['level', 'time', 'pid', 'hostname', 'msg', 'part', 'event', 'err'])

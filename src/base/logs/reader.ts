@@ -2,8 +2,8 @@
 
 import { constants } from 'node:fs'
 import { type FileHandle, lstat, open } from 'node:fs/promises'
-import { readRange } from '../util/files.js'
-import { errorCodeOf } from '../util/thrown.js'
+import { readRange } from '../util/files.ts'
+import { errorCodeOf } from '../util/thrown.ts'
 
 /** The files in log/. */
 export const LOG_FILES = { node: 'node.log', stdout: 'contract.stdout.log', stderr: 'contract.stderr.log' } as const

@@ -6,10 +6,10 @@
  */
 import type { FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
-import { readRange } from '../util/files.js'
-import type { LogEntry } from './entry.js'
-import { checksumOf, type LogPiece, parsePiece, reachesBackTo, timesNameOf } from './log-times.js'
-import { LOG_FILES, openLog, readLastLines } from './reader.js'
+import { readRange } from '../util/files.ts'
+import type { LogEntry } from './entry.ts'
+import { checksumOf, type LogPiece, parsePiece, reachesBackTo, timesNameOf } from './log-times.ts'
+import { LOG_FILES, openLog, readLastLines } from './reader.ts'
 
 export type Stream = 'stdout' | 'stderr'
 

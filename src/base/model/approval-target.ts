@@ -1,4 +1,4 @@
-import type { ConfigApproval } from './config.js'
+import type { ConfigApproval } from './config.ts'
 
 /** Names the setting or key that an approval concerns. A validator has at most one approval for each target. */
 export function targetOfApproval(approval: ConfigApproval): string {

@@ -1,6 +1,6 @@
 /** The numbers of the agreed config, which a quorum can set. */
-import type { ConfigNumber, ConsensusConfig } from './config.js'
-import { WIRE, wireOf } from './wire.js'
+import type { ConfigNumber, ConsensusConfig } from './config.ts'
+import { WIRE, wireOf } from './wire.ts'
 
 /** The value in force. Releases before `strictAnswers` knew only strict answers. */
 export function numberOf(config: ConsensusConfig, name: ConfigNumber): number {

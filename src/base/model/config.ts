@@ -3,7 +3,7 @@
  * config, and only a ledger can change it. A node's own settings are in src/config instead.
  */
 
-import type { Hash, PublicKey } from './ids.js'
+import type { Hash, PublicKey } from './ids.ts'
 
 /** An optional field is absent until it is used, so a config without any keeps its hash in all versions. */
 export interface ConsensusConfig {

@@ -2,8 +2,8 @@
  * The formats of the call `confirm`, with which a client has validators sign the answer to a read, or a range of events.
  * protocols/verified-reads.md has the argument. Browsers load this file.
  */
-import type { Hash, PublicKey } from './index.js'
-import type { NoEffectProof } from './no-effect-proof.js'
+import type { Hash, PublicKey } from './index.ts'
+import type { NoEffectProof } from './no-effect-proof.ts'
 
 export const CONFIRM_CALL = 4
 /** A byte of flags and the user's signature precede the question in a call. */

@@ -3,10 +3,10 @@
  * puts its result into its next proposal. The following ledger then records the result that enough proposals share.
  */
 
-import type { ConsensusConfig } from './config.js'
-import type { Hash, PublicKey } from './ids.js'
-import type { ProgramFault } from './program-fault.js'
-import type { RequestReport } from './stop.js'
+import type { ConsensusConfig } from './config.ts'
+import type { Hash, PublicKey } from './ids.ts'
+import type { ProgramFault } from './program-fault.ts'
+import type { RequestReport } from './stop.ts'
 
 /** Result of one execution as its node sees it. A failed execution keeps the state root before it and has no output. */
 export interface ExecutionResult {

@@ -1,5 +1,5 @@
 /** How much of the chain a node keeps. Each operator chooses that alone, with `history` in hp.cfg. */
-import type { Hash } from './ids.js'
+import type { Hash } from './ids.ts'
 
 /** A number with a unit from seconds to years, such as `30d` or `6 months`. */
 export type Duration = `${number}${string}`

@@ -3,7 +3,7 @@
  * the place of a message: its mark and its stop name a user with input, and an index that no real message has. The
  * libraries have copies of these values. protocols/jobs.md has the rules.
  */
-import type { PublicKey } from './ids.js'
+import type { PublicKey } from './ids.ts'
 
 /** The user who sends the ticks. Its secret key is public, so contracts never see what it sends. */
 export const CLOCK_KEY: PublicKey = '580b76c9a9f5a21d3216cdef18e2015a6b4751994f0c18d5e9ffbefb04d5be71'

@@ -4,11 +4,11 @@
  * hashes.
  */
 
-import type { ConsensusConfig } from './config.js'
-import type { AgreedResult } from './execution.js'
-import type { Hash, PublicKey } from './ids.js'
-import type { Input, InputKind } from './inputs/index.js'
-import type { Stop } from './stop.js'
+import type { ConsensusConfig } from './config.ts'
+import type { AgreedResult } from './execution.ts'
+import type { Hash, PublicKey } from './ids.ts'
+import type { Input, InputKind } from './inputs/index.ts'
+import type { Stop } from './stop.ts'
 
 export interface LedgerHeader {
   networkId: Hash

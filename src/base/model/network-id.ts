@@ -3,7 +3,7 @@
  * ledger by the prefixes of their keys, so that a client need not trust validators who were removed before that.
  * protocols/receipts.md has the format. Browsers load this file.
  */
-import type { Hash, PublicKey } from './index.js'
+import type { Hash, PublicKey } from './index.ts'
 
 /** Nobody can find a key that begins with 96 given bits. */
 const PREFIX_DIGITS = 24

@@ -3,7 +3,7 @@
  * safely send its requests again. This file has the types and the signed bytes. protocols/outcomes.md has the argument.
  * Browsers load this file.
  */
-import type { Hash, LedgerProof } from './index.js'
+import type { Hash, LedgerProof } from './index.ts'
 
 const DOMAIN = 'hp-p2p/no-effect/1\0'
 /** The id, the expiry and `recoveredAt`. */

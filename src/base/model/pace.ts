@@ -1,6 +1,6 @@
 /** How often an idle network closes a ledger. */
 
-import type { ConsensusConfig } from './index.js'
+import type { ConsensusConfig } from './index.ts'
 
 /**
  * The `roundtime` of a new project's network. Its idle ledgers take under 3 MB a day, and a contract that gets no

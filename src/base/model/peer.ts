@@ -1,4 +1,4 @@
-import type { Hash, PublicKey } from './ids.js'
+import type { Hash, PublicKey } from './ids.ts'
 
 /** What the network layer knows of a peer, and the admin API passes on as it is. */
 export interface PeerFacts {

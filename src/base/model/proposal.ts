@@ -4,10 +4,10 @@
  * least a quorum of validators.
  */
 
-import type { ConfigApproval } from './config.js'
-import type { ExecutionResult } from './execution.js'
-import type { Hash, PublicKey } from './ids.js'
-import type { LedgerInput } from './ledger.js'
+import type { ConfigApproval } from './config.ts'
+import type { ExecutionResult } from './execution.ts'
+import type { Hash, PublicKey } from './ids.ts'
+import type { LedgerInput } from './ledger.ts'
 
 /**
  * A user's signature over a node's login challenge. It proves to all nodes that the user was connected to that node.

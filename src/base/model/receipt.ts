@@ -4,7 +4,7 @@
  * there by a Merkle path to the answer. Receipts are plain JSON. protocols/receipts.md specifies them.
  */
 
-import type { Hash, PublicKey } from './ids.js'
+import type { Hash, PublicKey } from './ids.ts'
 
 export type AnswerKind = 'text' | 'json' | 'bytes' | 'error'
 

@@ -1,5 +1,5 @@
-import type { UserOutput } from './execution.js'
-import type { PublicKey } from './ids.js'
+import type { UserOutput } from './execution.ts'
+import type { PublicKey } from './ids.ts'
 
 // An execution's outputs may hold entries that belong to no user. Their keys have small order, so no user can have them.
 

@@ -3,10 +3,10 @@
  * following ledgers carry its inputs in groups and run them again (see src/consensus/retries.ts). protocols/retries.md
  * has the rules.
  */
-import type { AgreedResult } from './execution.js'
-import type { Ledger, LedgerHeader, LedgerInput, Retry, RetryGroup } from './ledger.js'
+import type { AgreedResult } from './execution.ts'
+import type { Ledger, LedgerHeader, LedgerInput, Retry, RetryGroup } from './ledger.ts'
 
-export * from './stop.js'
+export * from './stop.ts'
 export type { Retry, RetryGroup }
 
 type Body = Pick<Ledger, 'inputs' | 'retry'> & { header: Pick<LedgerHeader, 'retry'> }

@@ -1,6 +1,6 @@
-import type { PublicKey } from './ids.js'
-import { BEHIND_JOBS } from './jobs.js'
-import type { RequestAnswer } from './receipt.js'
+import type { PublicKey } from './ids.ts'
+import { BEHIND_JOBS } from './jobs.ts'
+import type { RequestAnswer } from './receipt.ts'
 
 /**
  * Why an execution was aborted: a request used up its budget, the program crashed, it broke another limit, or the

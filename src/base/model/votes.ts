@@ -3,7 +3,7 @@
  * them. q stands for the quorum. The messages' signatures are verified before they get these types.
  */
 
-import type { Hash, PublicKey } from './ids.js'
+import type { Hash, PublicKey } from './ids.ts'
 
 export interface VoteSignature {
   validator: PublicKey

@@ -1,5 +1,5 @@
 /** What a node tells its operator about a webhook. Nothing in it is a secret: it has no path or header. */
-import type { PublicKey } from './index.js'
+import type { PublicKey } from './index.ts'
 
 /** The ledger store's value that says how far each webhook has come. Backups carry it. */
 export const WEBHOOKS_META = 'webhooks'

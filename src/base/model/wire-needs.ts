@@ -1,6 +1,6 @@
-import type { Attestation, Input, Proposal } from './index.js'
-import { rulesOf } from './inputs/index.js'
-import { WIRE } from './wire.js'
+import type { Attestation, Input, Proposal } from './index.ts'
+import { rulesOf } from './inputs/index.ts'
+import { WIRE } from './wire.ts'
 
 /**
  * The oldest wire version whose releases can read a proposal or attestation. One that needs more than the version in

@@ -3,7 +3,7 @@
  * one wire version in its config, and a feature is used only once that version has reached the feature's number here.
  */
 
-import type { ConsensusConfig } from './index.js'
+import type { ConsensusConfig } from './index.ts'
 
 /**
  * Rules of history decide what a ledger holds and how it runs. Stored ledgers must replay by the rules of their time,

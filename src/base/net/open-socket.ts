@@ -3,8 +3,8 @@ import { once } from 'node:events'
 import type { ClientRequestArgs } from 'node:http'
 import { connect, isIP, type Socket, type TcpNetConnectOpts } from 'node:net'
 import { connect as connectTls } from 'node:tls'
-import { messageOf } from '../util/thrown.js'
-import { connectOrTunnel, layerOver } from './proxy-tunnel.js'
+import { messageOf } from '../util/thrown.ts'
+import { connectOrTunnel, layerOver } from './proxy-tunnel.ts'
 
 /** Node.js tries a name's addresses in turn, each for 250 ms by default. That is less than the slowest link's round trip. */
 export const ADDRESS_ATTEMPT_MS = 2500

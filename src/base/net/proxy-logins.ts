@@ -9,7 +9,7 @@
  * - Refused targets wait longer than untried ones, so that each gets its turn.
  * - Any success ends the common pause, and none begins while that success is recent.
  */
-import { BoundedMap } from '../util/collections/index.js'
+import { BoundedMap } from '../util/collections/index.ts'
 
 /** By the number of refusals in a row. After the first one, another target may try at once. */
 const COMMON_PAUSES_MS = [0, 30_000, 300_000, 900_000]

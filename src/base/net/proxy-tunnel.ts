@@ -7,10 +7,10 @@
 import { EventEmitter } from 'node:events'
 import type { ClientRequest } from 'node:http'
 import type { Socket, TcpNetConnectOpts } from 'node:net'
-import { BoundedMap } from '../util/collections/index.js'
-import { errorCodeOf, messageOf } from '../util/thrown.js'
-import { LoginRefused, ProxyLogins } from './proxy-logins.js'
-import { findProxy, type HttpProxy } from './proxy-settings.js'
+import { BoundedMap } from '../util/collections/index.ts'
+import { errorCodeOf, messageOf } from '../util/thrown.ts'
+import { LoginRefused, ProxyLogins } from './proxy-logins.ts'
+import { findProxy, type HttpProxy } from './proxy-settings.ts'
 
 const HEAD_START_MS = 1500
 /** After the direct attempt has failed, the proxy's ends at this age, before a caller's timeout would hide the cause. */

@@ -8,8 +8,8 @@
  * The change holds for all threads: no file operation may be under way while the user changes.
  */
 import { constants } from 'node:os'
-import { systemError } from './libc/binding.js'
-import { openLibrary } from './libc.js'
+import { systemError } from './libc/binding.ts'
+import { openLibrary } from './libc.ts'
 
 export interface User {
   uid: number

@@ -1,4 +1,4 @@
-import { CodedError } from '../util/coded-error.js'
+import { CodedError } from '../util/coded-error.ts'
 
 export type DirectoryErrorCode =
   /** A node holds the lock. */

@@ -3,12 +3,12 @@
 import { constants } from 'node:fs'
 import { access, readdir } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
-import { statOrNull } from '../util/files.js'
-import { Mutex } from '../util/mutex.js'
-import { shellWord } from '../util/shell-word.js'
-import { errorCodeOf } from '../util/thrown.js'
-import { asUser, type User } from './credentials.js'
-import { DirectoryError } from './directory-error.js'
+import { statOrNull } from '../util/files.ts'
+import { Mutex } from '../util/mutex.ts'
+import { shellWord } from '../util/shell-word.ts'
+import { errorCodeOf } from '../util/thrown.ts'
+import { asUser, type User } from './credentials.ts'
+import { DirectoryError } from './directory-error.ts'
 
 function belongsTo(dir: string, uid: number | null): DirectoryError {
   const words =

@@ -7,8 +7,8 @@
  */
 import fs from 'node:fs'
 import { join } from 'node:path'
-import { formatBytes } from '../util/format.js'
-import { measureDisk } from './disk-room.js'
+import { formatBytes } from '../util/format.ts'
+import { measureDisk } from './disk-room.ts'
 
 const RESERVE_BYTES = 512 * 1024 * 1024
 /** The reserve of a small disk. */

@@ -5,7 +5,7 @@
 
 import fs from 'node:fs'
 import koffi from 'koffi'
-import { orElse } from '../util/thrown.js'
+import { orElse } from '../util/thrown.ts'
 
 /** How full a file system is. */
 export interface DiskRoom {

@@ -5,8 +5,8 @@
 import { constants } from 'node:fs'
 import { type FileHandle, open, readdir, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { withOpen } from '../util/files.js'
-import { tryLock } from './file-lock.js'
+import { withOpen } from '../util/files.ts'
+import { tryLock } from './file-lock.ts'
 
 const PART = /\.[0-9a-f]{12,32}\.part$/
 

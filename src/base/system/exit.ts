@@ -1,4 +1,4 @@
-import { openLibrary } from './libc.js'
+import { openLibrary } from './libc.ts'
 
 /** Exits immediately with _exit(2), which waits for no thread. Returns if the C library cannot be called. */
 export function exitAtOnce(status: number): void {

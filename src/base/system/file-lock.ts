@@ -1,8 +1,8 @@
 /** File locks with flock(2). The kernel releases a lock however its process exits, so a lock is never stale. */
 import { constants } from 'node:os'
-import { systemError } from './libc/binding.js'
-import { POSIX } from './libc/constants.js'
-import { openLibrary } from './libc.js'
+import { systemError } from './libc/binding.ts'
+import { POSIX } from './libc/constants.ts'
+import { openLibrary } from './libc.ts'
 
 let flock: ((fd: number, operation: number) => number) | undefined
 

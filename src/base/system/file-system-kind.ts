@@ -1,5 +1,5 @@
 import fs from 'node:fs'
-import { usesLinux } from './platform.js'
+import { usesLinux } from './platform.ts'
 
 const EXT4 = 0xef53
 const XFS = 0x5846_5342

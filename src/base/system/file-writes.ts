@@ -6,10 +6,10 @@
 
 import fs, { type BigIntStats } from 'node:fs'
 import { setImmediate as yieldToEvents } from 'node:timers/promises'
-import { findDifferingRanges } from '../util/differing-ranges.js'
-import { withFd } from '../util/files.js'
-import { errorCodeOf, orElse } from '../util/thrown.js'
-import { usesLinux } from './platform.js'
+import { findDifferingRanges } from '../util/differing-ranges.ts'
+import { withFd } from '../util/files.ts'
+import { errorCodeOf, orElse } from '../util/thrown.ts'
+import { usesLinux } from './platform.ts'
 
 const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_RDWR, O_WRONLY } = fs.constants
 /** This many writes take about a millisecond. */

@@ -7,8 +7,8 @@
 import fs from 'node:fs'
 import os from 'node:os'
 import koffi from 'koffi'
-import { isOnLocalDisk } from './file-system-kind.js'
-import { systemError } from './libc/binding.js'
+import { isOnLocalDisk } from './file-system-kind.ts'
+import { systemError } from './libc/binding.ts'
 
 export const IN = {
   MODIFY: 0x2,

@@ -5,15 +5,15 @@
  */
 
 import { createRequire } from 'node:module'
-import type { Binders, CLibrary } from './libc/binding.js'
-import { files } from './libc/files.js'
-import { posixSockets } from './libc/posix-sockets.js'
-import { processes } from './libc/processes.js'
-import { sockets } from './libc/sockets.js'
-import type { BoundLibc, Libc } from './libc/types.js'
-import { usesLinux } from './platform.js'
+import type { Binders, CLibrary } from './libc/binding.ts'
+import { files } from './libc/files.ts'
+import { posixSockets } from './libc/posix-sockets.ts'
+import { processes } from './libc/processes.ts'
+import { sockets } from './libc/sockets.ts'
+import type { BoundLibc, Libc } from './libc/types.ts'
+import { usesLinux } from './platform.ts'
 
-export type { BoundLibc, FileFacts, Libc, MessageSocket, Received, Resource, Sent } from './libc/types.js'
+export type { BoundLibc, FileFacts, Libc, MessageSocket, Received, Resource, Sent } from './libc/types.ts'
 
 const { adoptOrphans: _, ...posixProcesses } = processes
 const LINUX_CALLS: Binders = { ...posixSockets, ...sockets, ...files, ...processes }

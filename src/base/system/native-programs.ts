@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { PACKAGE_DIR } from '../util/package.js'
+import { PACKAGE_DIR } from '../util/package.ts'
 
 const ARCHITECTURES: readonly string[] = ['x64', 'arm64']
 

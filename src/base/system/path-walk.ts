@@ -7,7 +7,7 @@
  */
 import { closeSync, constants, existsSync, fstatSync, lstatSync, openSync, readlinkSync, type Stats } from 'node:fs'
 import { join } from 'node:path'
-import { errorCodeOf } from '../util/thrown.js'
+import { errorCodeOf } from '../util/thrown.ts'
 
 /** Stands for the many users who may write to a folder. */
 export const MANY_USERS = -1

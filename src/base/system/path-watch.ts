@@ -6,7 +6,7 @@
 
 import { lstatSync, readlinkSync } from 'node:fs'
 import { dirname, isAbsolute, join } from 'node:path'
-import { IN, Inotify, isNotifying } from './inotify.js'
+import { IN, Inotify, isNotifying } from './inotify.ts'
 
 /** A change of mode counts too, because it can close a directory to the node. */
 const EVENTS = IN.CREATE | IN.DELETE | IN.MOVED_FROM | IN.MOVED_TO | IN.ATTRIB | IN.ONLYDIR

@@ -8,9 +8,9 @@
 import fs from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { syncDir } from '../util/durable-file.js'
-import { isAbsence } from '../util/files.js'
-import type { FileLoss, LossKind } from './watched-file.js'
+import { syncDir } from '../util/durable-file.ts'
+import { isAbsence } from '../util/files.ts'
+import type { FileLoss, LossKind } from './watched-file.ts'
 
 export class RememberedFile {
   #known: { text: string; mode: number; stamp: string } | undefined

@@ -8,7 +8,7 @@
 
 import fs from 'node:fs'
 import { dirname } from 'node:path'
-import { NodeError } from '../util/node-error.js'
+import { NodeError } from '../util/node-error.ts'
 
 export type LossKind = 'deleted' | 'replaced' | 'truncated'
 

@@ -1,5 +1,5 @@
 /** Describes what a dry run has done to a table or other data, in the same words for the terminal and the console. */
-import { formatCount } from './format.js'
+import { formatCount } from './format.ts'
 
 /** The fields of all kinds of `DataChange` in src/operator/query/changes.ts. */
 export type ShownChange = {

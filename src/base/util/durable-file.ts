@@ -7,9 +7,9 @@ import { randomUUID } from 'node:crypto'
 import fs from 'node:fs'
 import { lstat, open, readdir, readlink, realpath, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { withOpen } from './files.js'
-import { NodeError } from './node-error.js'
-import { errorCodeOf, nullOn } from './thrown.js'
+import { withOpen } from './files.ts'
+import { NodeError } from './node-error.ts'
+import { errorCodeOf, nullOn } from './thrown.ts'
 
 /** Syncs that run together share a commit of the file system's journal. */
 const SYNCS_AT_ONCE = 16

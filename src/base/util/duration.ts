@@ -1,7 +1,7 @@
 /** Lengths of time, as people write and read them. */
 
 import prettyMs from 'pretty-ms'
-import type { Duration } from '../model/history.js'
+import type { Duration } from '../model/history.ts'
 
 export const DAY_MS = 86_400_000
 

@@ -3,7 +3,7 @@
 import { accessSync, constants, statSync } from 'node:fs'
 import { isAbsolute } from 'node:path'
 import which from 'which'
-import { errorCodeOf } from './thrown.js'
+import { errorCodeOf } from './thrown.ts'
 
 /** True if the mode lets this process execute the file, and the system still refuses. `chmod` cannot help then. */
 export function isOnNoexec(path: string): boolean {

@@ -1,7 +1,7 @@
 /** Searches a program's files for fixed texts, whatever their size and kind. */
 import { open, readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { nullOn } from './thrown.js'
+import { nullOn } from './thrown.ts'
 
 const PIECE_BYTES = 1024 * 1024
 

@@ -2,8 +2,8 @@
 import fs, { type Stats } from 'node:fs'
 import { type FileHandle, lchown, lstat, mkdir, readdir, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { errorCodeOf, nullOn } from './thrown.js'
-import { makeUniqueDir } from './unique-dir.js'
+import { errorCodeOf, nullOn } from './thrown.ts'
+import { makeUniqueDir } from './unique-dir.ts'
 
 /** Runs `use` on a file, a store or an archive, and closes it afterwards. */
 export async function withOpen<Resource extends { close(): Promise<void> }, T>(

@@ -1,6 +1,6 @@
 /** Finds the control groups of this process. cgroups(7) and proc(5) describe the two files that list them. */
 import { readFileSync } from 'node:fs'
-import { orElse } from './thrown.js'
+import { orElse } from './thrown.ts'
 
 export interface CgroupFiles {
   ownPath?: string

@@ -3,8 +3,8 @@
 import { randomUUID } from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
-import { Pacer } from './pacer.js'
-import { errorCodeOf } from './thrown.js'
+import { Pacer } from './pacer.ts'
+import { errorCodeOf } from './thrown.ts'
 
 /** A directory with a longer path is moved before it is emptied. PATH_MAX is 4096 on Linux, and 1024 on macOS. */
 const PATH_SAFE_BYTES = process.platform === 'linux' ? 3500 : 700

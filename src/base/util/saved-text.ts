@@ -1,4 +1,4 @@
-import { orElse } from './thrown.js'
+import { orElse } from './thrown.ts'
 
 /** The rest of a sentence that begins with the file's name. */
 export const NOT_UTF8 = 'is not UTF-8 text, perhaps UTF-16 or Latin-1: save it as UTF-8'

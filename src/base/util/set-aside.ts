@@ -2,9 +2,9 @@ import fs from 'node:fs'
 import { open, rename } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { Logger } from 'pino'
-import { syncDir } from './durable-file.js'
-import { listIfThere, makeDirs, removeAll, withOpen } from './files.js'
-import { Pacer } from './pacer.js'
+import { syncDir } from './durable-file.ts'
+import { listIfThere, makeDirs, removeAll, withOpen } from './files.ts'
+import { Pacer } from './pacer.ts'
 
 export const SET_ASIDE_FOLDER = 'set-aside'
 export const ENTRIES_MAX = 32

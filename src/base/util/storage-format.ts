@@ -4,8 +4,8 @@
  */
 import { readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { replaceFile } from './durable-file.js'
-import { nullOn } from './thrown.js'
+import { replaceFile } from './durable-file.ts'
+import { nullOn } from './thrown.ts'
 
 /** Release 0.1 wrote format 1, and release 0.2 format 2. Both marked theirs as 1. */
 export const STORAGE_FORMAT = 6

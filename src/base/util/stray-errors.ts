@@ -9,8 +9,8 @@
  */
 
 import type { Logger } from 'pino'
-import { LOG_EVENT } from './log-events.js'
-import { toError } from './thrown.js'
+import { LOG_EVENT } from './log-events.ts'
+import { toError } from './thrown.ts'
 
 const WINDOW_MS = 10_000
 /** This many errors in a window are a flood. */

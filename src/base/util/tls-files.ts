@@ -1,6 +1,6 @@
 /** Reads a node's TLS certificate and key. Under sudo, root may step in for files that the node's owner cannot read. */
 import { readFile } from 'node:fs/promises'
-import { errorCodeOf } from './thrown.js'
+import { errorCodeOf } from './thrown.ts'
 
 /** Returns null for a file that it cannot or may not read. */
 type Fallback = (path: string) => Promise<Buffer | null>

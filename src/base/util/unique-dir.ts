@@ -5,7 +5,7 @@
 import { randomInt } from 'node:crypto'
 import { mkdirSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
-import { errorCodeOf } from './thrown.js'
+import { errorCodeOf } from './thrown.ts'
 
 /** As with mkdtemp(3). A socket's path has little room for more. */
 const SUFFIX_LENGTH = 6

@@ -6,15 +6,15 @@
 import { constants } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import type { Command } from 'commander'
-import { hasLeftRoot } from '../../base/system/credentials.js'
-import { withCommandLock } from '../../base/system/directory-lock.js'
-import { shellWord } from '../../base/util/shell-word.js'
-import { listPorts, loadConfig, readSetting } from '../../config/index.js'
-import type { BackupResult } from '../../operator/admin-api/index.js'
-import type { ArchiveSource, ArchiveTarget } from '../../operator/backup/archive.js'
-import type { RestoreReport } from '../../operator/backup/index.js'
-import { CliError, usageError } from '../errors.js'
-import { checkBinaryStdout, STDIO, withInputFile, withOutputFile } from '../named-file.js'
+import { hasLeftRoot } from '../../base/system/credentials.ts'
+import { withCommandLock } from '../../base/system/directory-lock.ts'
+import { shellWord } from '../../base/util/shell-word.ts'
+import { listPorts, loadConfig, readSetting } from '../../config/index.ts'
+import type { BackupResult } from '../../operator/admin-api/index.ts'
+import type { ArchiveSource, ArchiveTarget } from '../../operator/backup/archive.ts'
+import type { RestoreReport } from '../../operator/backup/index.ts'
+import { CliError, usageError } from '../errors.ts'
+import { checkBinaryStdout, STDIO, withInputFile, withOutputFile } from '../named-file.ts'
 import {
   addIdentityOption,
   addRecipientOptions,
@@ -22,17 +22,17 @@ import {
   type RecipientOptions,
   readIdentities,
   readRecipients
-} from '../operator/age-options.js'
-import { describeUnrenewed } from '../operator/approvals.js'
-import { noteIfCutOff } from '../operator/data-age.js'
-import { runLongTask, untilSignal } from '../operator/long-task.js'
-import { adviseOnEntry, loadRekey } from '../operator/new-key.js'
-import { loadBackup, readLedger } from '../operator/node-api.js'
-import { orderArchive } from '../operator/order-archive.js'
-import { type JsonOption, onlyOnce, requireContractDir, wholeNumber } from '../options.js'
-import { isServiceBackup, isServiceDir, serviceOf } from '../service/places.js'
-import { mayAccess } from '../sudo/become.js'
-import { isBeyondNode, requireNewFile } from '../sudo/operator-files.js'
+} from '../operator/age-options.ts'
+import { describeUnrenewed } from '../operator/approvals.ts'
+import { noteIfCutOff } from '../operator/data-age.ts'
+import { runLongTask, untilSignal } from '../operator/long-task.ts'
+import { adviseOnEntry, loadRekey } from '../operator/new-key.ts'
+import { loadBackup, readLedger } from '../operator/node-api.ts'
+import { orderArchive } from '../operator/order-archive.ts'
+import { type JsonOption, onlyOnce, requireContractDir, wholeNumber } from '../options.ts'
+import { isServiceBackup, isServiceDir, serviceOf } from '../service/places.ts'
+import { mayAccess } from '../sudo/become.ts'
+import { isBeyondNode, requireNewFile } from '../sudo/operator-files.ts'
 import {
   type Field,
   formatRange,
@@ -42,9 +42,9 @@ import {
   printLine,
   printNote,
   printValue
-} from '../terminal/output.js'
+} from '../terminal/output.ts'
 
-const loadPrograms = () => import('../../governance/deploy/store.js')
+const loadPrograms = () => import('../../governance/deploy/store.ts')
 
 /** Says which answered writes a backup holds. */
 function describeWrites({
@@ -81,12 +81,12 @@ async function writeAndCopy(dir: string, folder: string, options: BackupOptions)
   if (!isCopied(options) || keep === undefined) return await write()
   const steps = { write, findLedger: (seq: number) => readLedger(dir, seq), untilSignal }
   if (copyTo === undefined) {
-    const { backUpToRepository } = await import('../../operator/backup/snapshots.js')
-    const { openRepository } = await import('../../operator/backup/restic.js')
+    const { backUpToRepository } = await import('../../operator/backup/snapshots.ts')
+    const { openRepository } = await import('../../operator/backup/restic.ts')
     return await backUpToRepository(dir, { folder, keep, open: openRepository }, steps)
   }
-  const { backUpAndCopy } = await import('../../operator/backup/copies.js')
-  const { openDestination } = await import('../../operator/backup/rclone.js')
+  const { backUpAndCopy } = await import('../../operator/backup/copies.ts')
+  const { openDestination } = await import('../../operator/backup/rclone.ts')
   return await backUpAndCopy(
     dir,
     { folder, keep, open: (signal, note) => openDestination(copyTo, signal, note) },
@@ -101,13 +101,13 @@ async function checkCopyOptions({ copyTo, keep, recipients, restic }: BackupOpti
   if (copyTo === undefined) return
   if (recipients === undefined) throw usageError('--copy-to sends only encrypted backups: add --recipient')
   if (keep === undefined) throw usageError('--copy-to needs a folder of backups: add --keep')
-  ;(await import('../../operator/backup/rclone.js')).parseDestination(copyTo)
+  ;(await import('../../operator/backup/rclone.ts')).parseDestination(copyTo)
 }
 
 async function keepBeyondNode(dir: string, folder: string, options: BackupOptions & { keep: number }): Promise<Backup> {
   if (isCopied(options)) throw usageError(`a copy needs a folder that the owner of ${dir} can write to`)
   const { keep, ...single } = options
-  const { rotateAsRoot } = await import('../sudo/backup-folder.js')
+  const { rotateAsRoot } = await import('../sudo/backup-folder.ts')
   return await rotateAsRoot(dir, {
     folder,
     keep,

@@ -7,46 +7,46 @@
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { type Command, Option } from 'commander'
-import { formatCount } from '../../base/util/format.js'
-import { ConfigError } from '../../config/index.js'
-import { describeStaleRead } from '../../users/reads/service/stale-read.js'
-import { nameEntropy } from '../debug/check/adapters/entropy.js'
-import type { SettingsReport } from '../debug/check/adapters/find-settings.js'
-import type { Need, Settings } from '../debug/check/adapters/needs.js'
-import type { SpeedUp } from '../debug/check/adapters/speed-ups.js'
-import { describeCoverage, describeFailedInputs, isAllRefused } from '../debug/check/coverage.js'
-import { describeLeak } from '../debug/check/describe-leak.js'
+import { formatCount } from '../../base/util/format.ts'
+import { ConfigError } from '../../config/index.ts'
+import { describeStaleRead } from '../../users/reads/service/stale-read.ts'
+import { nameEntropy } from '../debug/check/adapters/entropy.ts'
+import type { SettingsReport } from '../debug/check/adapters/find-settings.ts'
+import type { Need, Settings } from '../debug/check/adapters/needs.ts'
+import type { SpeedUp } from '../debug/check/adapters/speed-ups.ts'
+import { describeCoverage, describeFailedInputs, isAllRefused } from '../debug/check/coverage.ts'
+import { describeLeak } from '../debug/check/describe-leak.ts'
 import {
   describeHiddenErrors,
   describeMissingHomeFile,
   hasNeverStarted,
   withoutLogAdvice
-} from '../debug/check/failures.js'
-import type { Subject } from '../debug/check/lab.js'
-import type { CheckReport } from '../debug/check/report.js'
-import { SpareCopies } from '../debug/check/spare-copies.js'
-import { type Contract, prepareContract } from '../devnet/contract.js'
-import { isDevkitFolder, readDevkitFolder, type Seed } from '../devnet/devkit.js'
-import { CliError, usageError } from '../errors.js'
-import { readNamedText } from '../named-file.js'
-import { untilSignal } from '../operator/long-task.js'
-import { collect, interfaceOption, type JsonOption, wholeNumber } from '../options.js'
+} from '../debug/check/failures.ts'
+import type { Subject } from '../debug/check/lab.ts'
+import type { CheckReport } from '../debug/check/report.ts'
+import { SpareCopies } from '../debug/check/spare-copies.ts'
+import { type Contract, prepareContract } from '../devnet/contract.ts'
+import { isDevkitFolder, readDevkitFolder, type Seed } from '../devnet/devkit.ts'
+import { CliError, usageError } from '../errors.ts'
+import { readNamedText } from '../named-file.ts'
+import { untilSignal } from '../operator/long-task.ts'
+import { collect, interfaceOption, type JsonOption, wholeNumber } from '../options.ts'
 import {
   ADAPTER_HINT,
   adapterOf,
   describeHiddenSettings,
   mayNeedAdapter,
   remedyUnder
-} from '../project/adapters/advice.js'
-import { type AdapterFlags, adapterOption, adapterOptionsOption, binargsOption } from '../project/adapters/choice.js'
-import { describeEmptyFolders, listEmptyFolders } from '../project/adapters/empty-folders.js'
-import { writeSettings } from '../project/adapters/write-settings.js'
-import { CONTRACT_JSON, parseContractJson, readContractJson } from '../project/contract-json.js'
-import { listIncludable } from '../project/include.js'
-import { CheckProgress } from '../terminal/check-progress.js'
-import { printable, printableLines, printLine, printNote, printValue } from '../terminal/output.js'
-import { resolveUser } from '../user/named-user.js'
-import { inWorkFolder } from '../work-folder.js'
+} from '../project/adapters/advice.ts'
+import { type AdapterFlags, adapterOption, adapterOptionsOption, binargsOption } from '../project/adapters/choice.ts'
+import { describeEmptyFolders, listEmptyFolders } from '../project/adapters/empty-folders.ts'
+import { writeSettings } from '../project/adapters/write-settings.ts'
+import { CONTRACT_JSON, parseContractJson, readContractJson } from '../project/contract-json.ts'
+import { listIncludable } from '../project/include.ts'
+import { CheckProgress } from '../terminal/check-progress.ts'
+import { printable, printableLines, printLine, printNote, printValue } from '../terminal/output.ts'
+import { resolveUser } from '../user/named-user.ts'
+import { inWorkFolder } from '../work-folder.ts'
 
 /** `user` is the last `--user` before the input. */
 interface Input {
@@ -187,8 +187,8 @@ async function checkAdapted(
   inputs: Uint8Array[],
   { senders, copies, workDir, signal, options, shown }: AdaptedRun
 ): Promise<SettingsReport> {
-  const { SettingsSearch } = await import('../debug/check/adapters/find-settings.js')
-  const { adaptedCommandOf, settingsOf } = await import('../debug/check/lab.js')
+  const { SettingsSearch } = await import('../debug/check/adapters/find-settings.ts')
+  const { adaptedCommandOf, settingsOf } = await import('../debug/check/lab.ts')
   const { root } = seed
   const amend = async (changes: Settings): Promise<Subject | string> => {
     try {
@@ -240,8 +240,8 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
   const filed = options.inputs === undefined ? [] : await readInputFile(options.inputs)
   const given = [...(options.input ?? []), ...ofLastUser(filed)]
   const isHotPocket = options.interface === undefined ? isDevkitFolder(named) : options.interface === 'hotpocket'
-  const { checkContract } = await import('../debug/check/check.js')
-  const { adaptedCommandOf } = await import('../debug/check/lab.js')
+  const { checkContract } = await import('../debug/check/check.ts')
+  const { adaptedCommandOf } = await import('../debug/check/lab.ts')
   let settings: unknown
   const shown = new CheckProgress()
   const report = await untilSignal((signal) =>

@@ -1,6 +1,6 @@
 /** `hp-p2p completion` generates a completion script for bash, zsh or fish from the tree of commands and options. */
 import { Argument, type Command, type Option } from 'commander'
-import { printLine } from '../terminal/output.js'
+import { printLine } from '../terminal/output.ts'
 
 /** What may follow a command. Its path is its words, as in 'hp-p2p unl add'. */
 interface Level {

@@ -4,10 +4,10 @@
  * `wish`.
  */
 import type { Command } from 'commander'
-import { numberOf } from '../../base/model/config-numbers.js'
-import type { ConfigNumber } from '../../base/model/index.js'
-import { wireOf } from '../../base/model/wire.js'
-import { formatCount } from '../../base/util/format.js'
+import { numberOf } from '../../base/model/config-numbers.ts'
+import type { ConfigNumber } from '../../base/model/index.ts'
+import { wireOf } from '../../base/model/wire.ts'
+import { formatCount } from '../../base/util/format.ts'
 import {
   AGREED_KEYS,
   AGREED_NUMBERS,
@@ -20,17 +20,17 @@ import {
   readConfigValues,
   readNotedVariables,
   variableOf
-} from '../../config/index.js'
-import type { NodeNames } from '../../config/names.js'
-import { adminRequest, type ConfigView } from '../../operator/admin-api/index.js'
-import { CliError, usageError } from '../errors.js'
-import { type ApprovalOptions, addApprovalOptions, describePending, submitApproval } from '../operator/approvals.js'
-import { readSetApproval } from '../operator/config-names.js'
-import { noteIfCutOff } from '../operator/data-age.js'
-import { loadShownNames } from '../operator/node-names.js'
-import { type JsonOption, requireContractDir } from '../options.js'
-import { printLine, printValue } from '../terminal/output.js'
-import { formatTable } from '../terminal/table.js'
+} from '../../config/index.ts'
+import type { NodeNames } from '../../config/names.ts'
+import { adminRequest, type ConfigView } from '../../operator/admin-api/index.ts'
+import { CliError, usageError } from '../errors.ts'
+import { type ApprovalOptions, addApprovalOptions, describePending, submitApproval } from '../operator/approvals.ts'
+import { readSetApproval } from '../operator/config-names.ts'
+import { noteIfCutOff } from '../operator/data-age.ts'
+import { loadShownNames } from '../operator/node-names.ts'
+import { type JsonOption, requireContractDir } from '../options.ts'
+import { printLine, printValue } from '../terminal/output.ts'
+import { formatTable } from '../terminal/table.ts'
 
 /** A setting that is local to this node. */
 interface LocalSetting {

@@ -7,11 +7,11 @@ import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Command } from 'commander'
-import { hasLeftRoot } from '../../base/system/credentials.js'
-import { contractPaths } from '../../config/index.js'
-import { adminPost } from '../../operator/admin-api/index.js'
-import { portNumber, requireContractDir } from '../options.js'
-import { printLine, printNote, printValue } from '../terminal/output.js'
+import { hasLeftRoot } from '../../base/system/credentials.ts'
+import { contractPaths } from '../../config/index.ts'
+import { adminPost } from '../../operator/admin-api/index.ts'
+import { portNumber, requireContractDir } from '../options.ts'
+import { printLine, printNote, printValue } from '../terminal/output.ts'
 
 /** Other users can read a command line, so the browser gets the link through a private file. */
 async function openBrowser(dir: string, url: URL): Promise<void> {

@@ -1,13 +1,13 @@
 /** Declares `hp-p2p deploy` and its arguments. The work is in ../deploy, which is loaded only when it is needed. */
 import type { Command } from 'commander'
-import { isContractDir } from '../../config/index.js'
-import { hasConfig, placeDirs } from '../default-dir.js'
-import type { DeployOptions } from '../deploy/deploy.js'
-import { usageError } from '../errors.js'
-import { addWaitOption } from '../operator/approvals.js'
-import { requireContractDir } from '../options.js'
-import { acceptDefaultsOption, adapterOption } from '../project/adapters/choice.js'
-import { addDenyOption } from '../project/grants.js'
+import { isContractDir } from '../../config/index.ts'
+import { hasConfig, placeDirs } from '../default-dir.ts'
+import type { DeployOptions } from '../deploy/deploy.ts'
+import { usageError } from '../errors.ts'
+import { addWaitOption } from '../operator/approvals.ts'
+import { requireContractDir } from '../options.ts'
+import { acceptDefaultsOption, adapterOption } from '../project/adapters/choice.ts'
+import { addDenyOption } from '../project/grants.ts'
 
 async function runDeploy(words: string[], options: DeployOptions & { list?: boolean }): Promise<void> {
   const named = options.list ? undefined : words.at(-1)
@@ -18,7 +18,7 @@ async function runDeploy(words: string[], options: DeployOptions & { list?: bool
     throw usageError('--no-try and --unconfined apply only with --dry-run: nothing is approved')
   const dirs = named === undefined ? words : words.slice(0, -1)
   for (const dir of dirs) await requireContractDir(dir)
-  const { deploy, listDeployments } = await import('../deploy/deploy.js')
+  const { deploy, listDeployments } = await import('../deploy/deploy.ts')
   await (named === undefined ? listDeployments(dirs[0] as string, options) : deploy(dirs, named, options))
 }
 

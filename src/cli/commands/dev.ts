@@ -1,11 +1,11 @@
 /** Declares `hp-p2p dev` and its options. The work is in ../project/dev.ts, which is loaded only when it is needed. */
 
 import type { Command } from 'commander'
-import { DEFAULT_NODES, NODES_MAX } from '../devnet/ports.js'
-import { portNumber, wholeNumber } from '../options.js'
-import { acceptDefaultsOption, adapterOption } from '../project/adapters/choice.js'
-import type { DevOptions } from '../project/dev.js'
-import { execTimeoutOption } from '../project/exec-timeout.js'
+import { DEFAULT_NODES, NODES_MAX } from '../devnet/ports.ts'
+import { portNumber, wholeNumber } from '../options.ts'
+import { acceptDefaultsOption, adapterOption } from '../project/adapters/choice.ts'
+import type { DevOptions } from '../project/dev.ts'
+import { execTimeoutOption } from '../project/exec-timeout.ts'
 
 const ABOUT = `
 Each line that you type is a message to the contract. "/read <message>" sends a read, and "/reset" starts afresh.
@@ -31,6 +31,6 @@ export function addDevCommand(program: Command): void {
     .addOption(acceptDefaultsOption())
     .addHelpText('after', ABOUT)
     .action(async (project: string, options: DevOptions) =>
-      (await import('../project/dev.js')).runDev(project, options)
+      (await import('../project/dev.ts')).runDev(project, options)
     )
 }

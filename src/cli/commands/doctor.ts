@@ -4,16 +4,16 @@
  */
 
 import type { Command } from 'commander'
-import { createLabeller } from '../../operator/admin-api/claimed-names.js'
-import { judgeChecks } from '../../operator/admin-api/conditions.js'
-import { adminRequest, type DoctorReport } from '../../operator/admin-api/index.js'
-import { CliError } from '../errors.js'
-import { readFailure } from '../operator/last-failure.js'
-import { orOffline } from '../operator/node-api.js'
-import { loadNames, loadPeers } from '../operator/node-names.js'
-import { type JsonOption, requireContractDir } from '../options.js'
-import { printable, printLine, printValue } from '../terminal/output.js'
-import { terminalWidth, wrapText } from '../terminal/terminal.js'
+import { createLabeller } from '../../operator/admin-api/claimed-names.ts'
+import { judgeChecks } from '../../operator/admin-api/conditions.ts'
+import { adminRequest, type DoctorReport } from '../../operator/admin-api/index.ts'
+import { CliError } from '../errors.ts'
+import { readFailure } from '../operator/last-failure.ts'
+import { orOffline } from '../operator/node-api.ts'
+import { loadNames, loadPeers } from '../operator/node-names.ts'
+import { type JsonOption, requireContractDir } from '../options.ts'
+import { printable, printLine, printValue } from '../terminal/output.ts'
+import { terminalWidth, wrapText } from '../terminal/terminal.ts'
 
 const TIMEOUT_MS = 60_000
 
@@ -40,10 +40,10 @@ export async function runDoctor(dir: string, options: JsonOption): Promise<void>
   await requireContractDir(dir)
   const ask = () => adminRequest(dir, '/v1/doctor', { timeoutMs: TIMEOUT_MS })
   const report = await orOffline(ask, async () => {
-    const { examineDirectory } = await import('../../operator/diagnosis/stopped.js')
+    const { examineDirectory } = await import('../../operator/diagnosis/stopped.ts')
     return await examineDirectory(dir, await readFailure(dir))
   })
-  report.checks.push(...(await (await import('../service/site-check.js')).examineSite(dir)))
+  report.checks.push(...(await (await import('../service/site-check.ts')).examineSite(dir)))
   if (options.json) printValue(report)
   else printLine(formatReport(report, createLabeller(await loadNames(dir), await loadPeers(dir))))
   const verdict = judgeChecks(report.checks)

@@ -2,15 +2,15 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Command } from 'commander'
-import { loadConfig } from '../../config/index.js'
-import { AdminError, adminPost } from '../../operator/admin-api/index.js'
-import type { VotesOutcome } from '../../operator/admin-api/votes.js'
-import { CliError } from '../errors.js'
-import { readAgreed } from '../operator/new-key.js'
-import { isHeldByNode, loadNode } from '../operator/node-api.js'
-import { explainOldNode } from '../operator/old-node.js'
-import { type JsonOption, requireContractDir, seconds } from '../options.js'
-import { printable, printLine, printNote, printValue } from '../terminal/output.js'
+import { loadConfig } from '../../config/index.ts'
+import { AdminError, adminPost } from '../../operator/admin-api/index.ts'
+import type { VotesOutcome } from '../../operator/admin-api/votes.ts'
+import { CliError } from '../errors.ts'
+import { readAgreed } from '../operator/new-key.ts'
+import { isHeldByNode, loadNode } from '../operator/node-api.ts'
+import { explainOldNode } from '../operator/old-node.ts'
+import { type JsonOption, requireContractDir, seconds } from '../options.ts'
+import { printable, printLine, printNote, printValue } from '../terminal/output.ts'
 
 interface Options extends JsonOption {
   force?: boolean

@@ -1,35 +1,35 @@
 /** `hp-p2p integration` manages the users for whom a node acts. It works whether or not the node runs. */
 
 import { type Command, InvalidArgumentError } from 'commander'
-import { withCommandLock } from '../../base/system/directory-lock.js'
-import { DAY_MS, durationMs } from '../../base/util/duration.js'
-import { formatCount } from '../../base/util/format.js'
-import { shellWord } from '../../base/util/shell-word.js'
-import { loadConfig } from '../../config/index.js'
-import { adminPost, adminRequest } from '../../operator/admin-api/index.js'
+import { withCommandLock } from '../../base/system/directory-lock.ts'
+import { DAY_MS, durationMs } from '../../base/util/duration.ts'
+import { formatCount } from '../../base/util/format.ts'
+import { shellWord } from '../../base/util/shell-word.ts'
+import { loadConfig } from '../../config/index.ts'
+import { adminPost, adminRequest } from '../../operator/admin-api/index.ts'
 import type {
   EditedIntegration,
   IntegrationOperations,
   IntegrationRequest,
   IntegrationRow,
   IssuedIntegration
-} from '../../operator/admin-api/integrations.js'
+} from '../../operator/admin-api/integrations.ts'
 import {
   describeAttempt,
   describeWebhook as describeDelivery,
   describeSharing
-} from '../../operator/admin-api/webhook-words.js'
-import { operateIntegrations } from '../../operator/integrations.js'
-import { IntegrationStore } from '../../users/integrations/store.js'
-import { ATTEMPTS_MAX } from '../../users/integrations/types.js'
-import { usageError } from '../errors.js'
-import { describeFile, readNamedText } from '../named-file.js'
-import { type OfflineLedgers, orOffline, withLedgersIfAny } from '../operator/node-api.js'
-import { refuseOldNode } from '../operator/old-node.js'
-import { collect, type JsonOption, onlyOnce, requireContractDir, wholeNumber } from '../options.js'
-import { formatTime, printable, printLine, printNote, printValue } from '../terminal/output.js'
-import { formatTable } from '../terminal/table.js'
-import { addWebhookCommands } from './webhook.js'
+} from '../../operator/admin-api/webhook-words.ts'
+import { operateIntegrations } from '../../operator/integrations.ts'
+import { IntegrationStore } from '../../users/integrations/store.ts'
+import { ATTEMPTS_MAX } from '../../users/integrations/types.ts'
+import { usageError } from '../errors.ts'
+import { describeFile, readNamedText } from '../named-file.ts'
+import { type OfflineLedgers, orOffline, withLedgersIfAny } from '../operator/node-api.ts'
+import { refuseOldNode } from '../operator/old-node.ts'
+import { collect, type JsonOption, onlyOnce, requireContractDir, wholeNumber } from '../options.ts'
+import { formatTime, printable, printLine, printNote, printValue } from '../terminal/output.ts'
+import { formatTable } from '../terminal/table.ts'
+import { addWebhookCommands } from './webhook.ts'
 
 interface WebhookOptions extends JsonOption {
   webhook?: string

@@ -6,29 +6,29 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import { type Command, Option } from 'commander'
-import type { History } from '../../base/model/history.js'
-import { describeSpan, durationMs, isBareM, spellOutM } from '../../base/util/duration.js'
-import { formatBytes, formatCount } from '../../base/util/format.js'
-import { shellWord } from '../../base/util/shell-word.js'
-import { LOG_LEVELS, loadConfig, type NodeConfig } from '../../config/index.js'
-import { nameAfterHost, saveDefaultName } from '../../config/names.js'
-import type { Joined, JoinOptions, NodeProgress, RunningNode } from '../../node/index.js'
-import { CliError, EXIT } from '../errors.js'
-import { describeSupport } from '../operator/approvals.js'
-import { readHistory } from '../operator/history-option.js'
-import { type Invitation, isInvitation, networkIdIn, parseInvitation } from '../operator/invitation-line.js'
-import { loadNode } from '../operator/node-api.js'
-import { describeOwnName, nameOption } from '../operator/node-names.js'
-import { type RecoveryOption, recoveryOption } from '../operator/recovery-option.js'
-import { tryAddresses } from '../operator/try-addresses.js'
-import { addPortOptions, nodeAddress, type PortOptions, readNetworkId, seconds } from '../options.js'
-import { addGrantOptions, decideOnNeeds, type GrantOptions } from '../project/grants.js'
-import { NODE_STOP_SIGNALS, onStopSignal, URGENT_SIGNALS } from '../signals.js'
-import { exitNow } from '../start/exit.js'
-import { createLogger } from '../terminal/log.js'
-import { type Field, printable, printFields, printLine, printNote } from '../terminal/output.js'
-import { TimeLeft } from '../terminal/time-left.js'
-import { runNode } from './run.js'
+import type { History } from '../../base/model/history.ts'
+import { describeSpan, durationMs, isBareM, spellOutM } from '../../base/util/duration.ts'
+import { formatBytes, formatCount } from '../../base/util/format.ts'
+import { shellWord } from '../../base/util/shell-word.ts'
+import { LOG_LEVELS, loadConfig, type NodeConfig } from '../../config/index.ts'
+import { nameAfterHost, saveDefaultName } from '../../config/names.ts'
+import type { Joined, JoinOptions, NodeProgress, RunningNode } from '../../node/index.ts'
+import { CliError, EXIT } from '../errors.ts'
+import { describeSupport } from '../operator/approvals.ts'
+import { readHistory } from '../operator/history-option.ts'
+import { type Invitation, isInvitation, networkIdIn, parseInvitation } from '../operator/invitation-line.ts'
+import { loadNode } from '../operator/node-api.ts'
+import { describeOwnName, nameOption } from '../operator/node-names.ts'
+import { type RecoveryOption, recoveryOption } from '../operator/recovery-option.ts'
+import { tryAddresses } from '../operator/try-addresses.ts'
+import { addPortOptions, nodeAddress, type PortOptions, readNetworkId, seconds } from '../options.ts'
+import { addGrantOptions, decideOnNeeds, type GrantOptions } from '../project/grants.ts'
+import { NODE_STOP_SIGNALS, onStopSignal, URGENT_SIGNALS } from '../signals.ts'
+import { exitNow } from '../start/exit.ts'
+import { createLogger } from '../terminal/log.ts'
+import { type Field, printable, printFields, printLine, printNote } from '../terminal/output.ts'
+import { TimeLeft } from '../terminal/time-left.ts'
+import { runNode } from './run.ts'
 
 interface JoinCommandOptions extends PortOptions, RecoveryOption, GrantOptions {
   network?: string
@@ -124,7 +124,7 @@ async function followAdmission(node: () => RunningNode, publicKey: string): Prom
 
 /** Each address names the inviter's key, so no other node can answer in its place. */
 export async function addressesOf({ addresses, inviter }: Invitation): Promise<string[]> {
-  const { toPeerId } = await import('../../network/index.js')
+  const { toPeerId } = await import('../../network/index.ts')
   return addresses.map((address) => `${address}/p2p/${toPeerId(inviter)}`)
 }
 

@@ -4,17 +4,17 @@
  */
 
 import { type Command, InvalidArgumentError } from 'commander'
-import { statOrNull } from '../../base/util/files.js'
-import { formatCount } from '../../base/util/format.js'
-import { pause } from '../../base/util/pause.js'
-import { shellWord } from '../../base/util/shell-word.js'
-import { orElse } from '../../base/util/thrown.js'
-import { isContractDir } from '../../config/index.js'
+import { statOrNull } from '../../base/util/files.ts'
+import { formatCount } from '../../base/util/format.ts'
+import { pause } from '../../base/util/pause.ts'
+import { shellWord } from '../../base/util/shell-word.ts'
+import { orElse } from '../../base/util/thrown.ts'
+import { isContractDir } from '../../config/index.ts'
 import {
   describeAwaited,
   describeMissingOutputs,
   MISSING_OUTPUTS_ADVICE
-} from '../../operator/admin-api/history-words.js'
+} from '../../operator/admin-api/history-words.ts'
 import {
   adminPost,
   adminRequest,
@@ -29,25 +29,25 @@ import {
   MAX_SEQ,
   parseLedgerRef,
   type VerifyResult
-} from '../../operator/admin-api/index.js'
-import { CliError, usageError } from '../errors.js'
-import { STDIO } from '../named-file.js'
-import { noteIfCutOff } from '../operator/data-age.js'
-import { type OnProgress, withProgress } from '../operator/long-task.js'
-import { readFullNetworkId } from '../operator/network-id.js'
-import { type OfflineLedgers, readLedger, readLedgers } from '../operator/node-api.js'
-import { type RecoveryOption, recoveryOption } from '../operator/recovery-option.js'
-import { isMarkedAsNoNode, type JsonOption, wholeNumber } from '../options.js'
-import { formatFields, printLine, printNote, printValue } from '../terminal/output.js'
-import { readPrefix } from '../terminal/prefix.js'
-import { formatTable } from '../terminal/table.js'
+} from '../../operator/admin-api/index.ts'
+import { CliError, usageError } from '../errors.ts'
+import { STDIO } from '../named-file.ts'
+import { noteIfCutOff } from '../operator/data-age.ts'
+import { type OnProgress, withProgress } from '../operator/long-task.ts'
+import { readFullNetworkId } from '../operator/network-id.ts'
+import { type OfflineLedgers, readLedger, readLedgers } from '../operator/node-api.ts'
+import { type RecoveryOption, recoveryOption } from '../operator/recovery-option.ts'
+import { isMarkedAsNoNode, type JsonOption, wholeNumber } from '../options.ts'
+import { formatFields, printLine, printNote, printValue } from '../terminal/output.ts'
+import { readPrefix } from '../terminal/prefix.ts'
+import { formatTable } from '../terminal/table.ts'
 import {
   addLedgerFileCommands,
   noteUnconfirmed,
   printRecoveries,
   requireRecoveries,
   verifyFile
-} from './ledger-file.js'
+} from './ledger-file.ts'
 
 /** A busy node may need hours for a history of some years. */
 const VERIFY_TIMEOUT_MS = 7 * 24 * 3_600_000

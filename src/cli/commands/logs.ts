@@ -3,14 +3,14 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { type Command, Option } from 'commander'
-import { LOG_FILES, type LogEntry, LogReader, type LogSource, toLogEntry } from '../../base/logs/index.js'
-import { closedError } from '../../base/system/directory-owner.js'
-import { errorCodeOf } from '../../base/util/thrown.js'
-import { contractPaths, LOG_LEVELS, type LogLevel, loadConfig } from '../../config/index.js'
-import { DEFAULT_READS } from '../../config/user-limits.js'
-import { type JsonOption, requireContractDir, wholeNumber } from '../options.js'
-import { formatLogEntry, hasColor } from '../terminal/log.js'
-import { formatJson, printNote } from '../terminal/output.js'
+import { LOG_FILES, type LogEntry, LogReader, type LogSource, toLogEntry } from '../../base/logs/index.ts'
+import { closedError } from '../../base/system/directory-owner.ts'
+import { errorCodeOf } from '../../base/util/thrown.ts'
+import { contractPaths, LOG_LEVELS, type LogLevel, loadConfig } from '../../config/index.ts'
+import { DEFAULT_READS } from '../../config/user-limits.ts'
+import { type JsonOption, requireContractDir, wholeNumber } from '../options.ts'
+import { formatLogEntry, hasColor } from '../terminal/log.ts'
+import { formatJson, printNote } from '../terminal/output.ts'
 
 interface LogsOptions extends JsonOption {
   follow?: boolean
@@ -74,7 +74,7 @@ async function chooseLogs(dir: string, { node, contract, reads }: LogsOptions): 
   if (reads) {
     // Each runner of reads creates its numbered folder only when it is first needed.
     const { concurrency } = (await loadConfig(dir, { checkFiles: false, needsKey: false })).reads ?? DEFAULT_READS
-    const { RUNNERS_PER_READ } = await import('../../users/reads/service/contract-reads.js')
+    const { RUNNERS_PER_READ } = await import('../../users/reads/service/contract-reads.ts')
     for (let slot = 1; slot <= RUNNERS_PER_READ * concurrency; slot++) folders.push(join(readLogs, String(slot)))
   }
   const outputs = folders.flatMap((folder) => [open(folder, 'stdout'), open(folder, 'stderr')])

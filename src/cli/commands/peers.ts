@@ -12,15 +12,15 @@ import {
   MAX_BAN_S,
   MAX_PINGS,
   type PeerRow
-} from '../../operator/admin-api/index.js'
-import { CliError } from '../errors.js'
-import { loadNames, resolveClaim, resolveName, saveName, withName } from '../operator/node-names.js'
-import { explainMissing, formatPeers, formatWaiting, formatWidePeers, shortKey } from '../operator/peer-table.js'
-import { type JsonOption, nodeAddress, requireContractDir, seconds, wholeNumber } from '../options.js'
-import { formatJson, formatMs, formatTime, formatYesNo, printLine, printNote, printValue } from '../terminal/output.js'
-import { readHex32, readPeer } from '../terminal/pasted.js'
-import { readPrefix } from '../terminal/prefix.js'
-import { formatTable } from '../terminal/table.js'
+} from '../../operator/admin-api/index.ts'
+import { CliError } from '../errors.ts'
+import { loadNames, resolveClaim, resolveName, saveName, withName } from '../operator/node-names.ts'
+import { explainMissing, formatPeers, formatWaiting, formatWidePeers, shortKey } from '../operator/peer-table.ts'
+import { type JsonOption, nodeAddress, requireContractDir, seconds, wholeNumber } from '../options.ts'
+import { formatJson, formatMs, formatTime, formatYesNo, printLine, printNote, printValue } from '../terminal/output.ts'
+import { readHex32, readPeer } from '../terminal/pasted.ts'
+import { readPrefix } from '../terminal/prefix.ts'
+import { formatTable } from '../terminal/table.ts'
 
 /** Dialling an unresponsive address takes long. */
 const CONNECT_TIMEOUT_MS = 60_000

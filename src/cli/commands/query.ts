@@ -7,9 +7,9 @@
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { type Command, Option } from 'commander'
-import { statOrNull } from '../../base/util/files.js'
-import { formatCount } from '../../base/util/format.js'
-import { adminQuery } from '../../operator/admin-api/index.js'
+import { statOrNull } from '../../base/util/files.ts'
+import { formatCount } from '../../base/util/format.ts'
+import { adminQuery } from '../../operator/admin-api/index.ts'
 import {
   type Cell,
   QUERY_SECONDS,
@@ -17,18 +17,18 @@ import {
   type QueryHead,
   type QueryReader,
   type QueryRequest
-} from '../../operator/admin-api/query.js'
-import { createExporter, type ExportFormat, textOfCell } from '../../operator/admin-api/query-export.js'
-import { placeDirs } from '../default-dir.js'
-import { CliError, usageError } from '../errors.js'
-import { requireRoomOnStdout } from '../named-file.js'
-import { addIdentityOption, readIdentities } from '../operator/age-options.js'
-import { noteIfCutOff } from '../operator/data-age.js'
-import { orOffline } from '../operator/node-api.js'
-import { findRedirectedSql, readSqlFile } from '../operator/sql-input.js'
-import { isMarkedAsNoNode, requireContractDir, wholeNumber } from '../options.js'
-import { printable, printLine, printNote } from '../terminal/output.js'
-import { formatTable } from '../terminal/table.js'
+} from '../../operator/admin-api/query.ts'
+import { createExporter, type ExportFormat, textOfCell } from '../../operator/admin-api/query-export.ts'
+import { placeDirs } from '../default-dir.ts'
+import { CliError, usageError } from '../errors.ts'
+import { requireRoomOnStdout } from '../named-file.ts'
+import { addIdentityOption, readIdentities } from '../operator/age-options.ts'
+import { noteIfCutOff } from '../operator/data-age.ts'
+import { orOffline } from '../operator/node-api.ts'
+import { findRedirectedSql, readSqlFile } from '../operator/sql-input.ts'
+import { isMarkedAsNoNode, requireContractDir, wholeNumber } from '../options.ts'
+import { printable, printLine, printNote } from '../terminal/output.ts'
+import { formatTable } from '../terminal/table.ts'
 
 const LISTS = ['keys', 'files', 'paths', 'jobs'] as const
 const FORMATS = ['csv', 'json', 'jsonl'] as const
@@ -105,7 +105,7 @@ function lacksSource([first, second]: string[], options: QueryOptions): boolean 
 }
 
 async function openSource(source: string, identities: string[]): Promise<Ask> {
-  const loadStored = () => import('../operator/stored-query.js')
+  const loadStored = () => import('../operator/stored-query.ts')
   if (await isBackup(source)) return async (...query) => (await loadStored()).queryBackup(source, identities, ...query)
   await requireContractDir(source)
   await noteIfCutOff(source)

@@ -5,20 +5,20 @@
  */
 
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { LIMITS } from '../../base/codec/limits.js'
-import { checkKey } from '../../base/crypto/index.js'
-import type { Hash, PublicKey } from '../../base/model/index.js'
-import { shellWord } from '../../base/util/shell-word.js'
-import { loadConfig } from '../../config/index.js'
-import type { RecoveryReport } from '../../node/index.js'
-import { usageError } from '../errors.js'
-import { readFullNetworkId } from '../operator/network-id.js'
-import { loadNode, withLedgers } from '../operator/node-api.js'
-import { collectRecovery } from '../operator/recovery-option.js'
-import { type JsonOption, requireContractDir } from '../options.js'
-import { formatFields, printLine, printNote, printValue } from '../terminal/output.js'
-import { readHex32 } from '../terminal/pasted.js'
-import { completePrefix, readPrefix } from '../terminal/prefix.js'
+import { LIMITS } from '../../base/codec/limits.ts'
+import { checkKey } from '../../base/crypto/index.ts'
+import type { Hash, PublicKey } from '../../base/model/index.ts'
+import { shellWord } from '../../base/util/shell-word.ts'
+import { loadConfig } from '../../config/index.ts'
+import type { RecoveryReport } from '../../node/index.ts'
+import { usageError } from '../errors.ts'
+import { readFullNetworkId } from '../operator/network-id.ts'
+import { loadNode, withLedgers } from '../operator/node-api.ts'
+import { collectRecovery } from '../operator/recovery-option.ts'
+import { type JsonOption, requireContractDir } from '../options.ts'
+import { formatFields, printLine, printNote, printValue } from '../terminal/output.ts'
+import { readHex32 } from '../terminal/pasted.ts'
+import { completePrefix, readPrefix } from '../terminal/prefix.ts'
 
 interface RecoverOptions extends JsonOption {
   unl?: PublicKey[]
@@ -42,7 +42,7 @@ function collectKeys(text: string, previous: PublicKey[] = []): PublicKey[] {
 }
 
 async function adviseOnVotes(dir: string, key: PublicKey, isWritten: boolean): Promise<void> {
-  const { adviseAfterRecovery } = await import('../../operator/offline/forget-votes.js')
+  const { adviseAfterRecovery } = await import('../../operator/offline/forget-votes.ts')
   const advice = await adviseAfterRecovery(dir, key, isWritten)
   if (advice !== null) printNote(advice)
 }

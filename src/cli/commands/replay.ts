@@ -6,21 +6,21 @@
 import { mkdir, realpath } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import { type Command, Option } from 'commander'
-import { makeDirs } from '../../base/util/files.js'
-import { formatCount } from '../../base/util/format.js'
-import { isWithin } from '../../base/util/is-within.js'
-import { errorCodeOf } from '../../base/util/thrown.js'
-import { loadConfig } from '../../config/index.js'
-import { adminPost, adminRequest, MAX_SEQ } from '../../operator/admin-api/index.js'
-import type { LedgerSource } from '../debug/replay/ledgers.js'
-import type { ReplayOutcome, ReplayReport, VERDICTS } from '../debug/replay/replay.js'
-import { CliError, usageError } from '../errors.js'
-import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../operator/long-task.js'
-import { loadBackup, orOffline, readLedger, readLedgers } from '../operator/node-api.js'
-import { type JsonOption, requireContractDir, wholeNumber } from '../options.js'
-import { requireOpenToOwner } from '../sudo/operator-files.js'
-import { printableLines, printLine, printNote, printValue } from '../terminal/output.js'
-import { inWorkFolder } from '../work-folder.js'
+import { makeDirs } from '../../base/util/files.ts'
+import { formatCount } from '../../base/util/format.ts'
+import { isWithin } from '../../base/util/is-within.ts'
+import { errorCodeOf } from '../../base/util/thrown.ts'
+import { loadConfig } from '../../config/index.ts'
+import { adminPost, adminRequest, MAX_SEQ } from '../../operator/admin-api/index.ts'
+import type { LedgerSource } from '../debug/replay/ledgers.ts'
+import type { ReplayOutcome, ReplayReport, VERDICTS } from '../debug/replay/replay.ts'
+import { CliError, usageError } from '../errors.ts'
+import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../operator/long-task.ts'
+import { loadBackup, orOffline, readLedger, readLedgers } from '../operator/node-api.ts'
+import { type JsonOption, requireContractDir, wholeNumber } from '../options.ts'
+import { requireOpenToOwner } from '../sudo/operator-files.ts'
+import { printableLines, printLine, printNote, printValue } from '../terminal/output.ts'
+import { inWorkFolder } from '../work-folder.ts'
 
 interface ReplayCommandOptions extends JsonOption {
   seq?: number
@@ -92,8 +92,8 @@ async function runReplay(dir: string, options: ReplayCommandOptions): Promise<vo
   await requireContractDir(dir)
   if (state !== undefined) await requireOpenToOwner(resolve(state), 'read')
   if (keep !== undefined) await requireOpenToOwner(dirname(resolve(keep)), 'write to')
-  const { replayLedgers, VERDICTS } = await import('../debug/replay/replay.js')
-  const { startDebugger } = await import('../debug/replay/debugger.js')
+  const { replayLedgers, VERDICTS } = await import('../debug/replay/replay.ts')
+  const { startDebugger } = await import('../debug/replay/debugger.ts')
   const onStart = (folder: string): void => {
     if (shell)
       printNote(`This shell has the state from before ledger ${seq}, in ${folder}, without a sandbox.\n${SHELL_HELP}`)

@@ -1,9 +1,9 @@
 /** `hp-p2p requests` lists what users have asked and got: on a running or stopped node, or in a file of `ledger export`. */
 import { type Command, InvalidArgumentError } from 'commander'
-import { statOrNull } from '../../base/util/files.js'
-import { formatBytes, formatCount } from '../../base/util/format.js'
-import { describeAwaited } from '../../operator/admin-api/history-words.js'
-import { adminPost, MAX_SEQ } from '../../operator/admin-api/index.js'
+import { statOrNull } from '../../base/util/files.ts'
+import { formatBytes, formatCount } from '../../base/util/format.ts'
+import { describeAwaited } from '../../operator/admin-api/history-words.ts'
+import { adminPost, MAX_SEQ } from '../../operator/admin-api/index.ts'
 import {
   OUTCOME_WORDS,
   REQUESTS_LISTED,
@@ -11,17 +11,17 @@ import {
   type RequestSearch,
   type RequestsFound,
   type RequestText
-} from '../../operator/admin-api/request-list.js'
-import { STDIO, withInputFile } from '../named-file.js'
-import { noteIfCutOff } from '../operator/data-age.js'
-import { runLongTask } from '../operator/long-task.js'
-import { readLedgers } from '../operator/node-api.js'
-import { runsOldRelease } from '../operator/old-node.js'
-import { type RecoveryOption, recoveryOption } from '../operator/recovery-option.js'
-import { type JsonOption, wholeNumber } from '../options.js'
-import { formatRange, formatTime, printable, printLine, printNote, printValue } from '../terminal/output.js'
-import { readUser } from './ledger.js'
-import { requireRecoveries } from './ledger-file.js'
+} from '../../operator/admin-api/request-list.ts'
+import { STDIO, withInputFile } from '../named-file.ts'
+import { noteIfCutOff } from '../operator/data-age.ts'
+import { runLongTask } from '../operator/long-task.ts'
+import { readLedgers } from '../operator/node-api.ts'
+import { runsOldRelease } from '../operator/old-node.ts'
+import { type RecoveryOption, recoveryOption } from '../operator/recovery-option.ts'
+import { type JsonOption, wholeNumber } from '../options.ts'
+import { formatRange, formatTime, printable, printLine, printNote, printValue } from '../terminal/output.ts'
+import { readUser } from './ledger.ts'
+import { requireRecoveries } from './ledger-file.ts'
 
 interface RequestsOptions extends JsonOption, RecoveryOption {
   user?: string
@@ -72,7 +72,7 @@ async function listOfNode(dir: string, options: RequestsOptions): Promise<Listed
 }
 
 async function listOfFile(file: string, options: RequestsOptions): Promise<Listed> {
-  const { searchExportedRequests } = await import('../../operator/requests/search.js')
+  const { searchExportedRequests } = await import('../../operator/requests/search.ts')
   const recoveries = new Set(options.recovery)
   const { report, ...listed } = await withInputFile(file, (source) =>
     runLongTask(options, (task) => searchExportedRequests(source, searchOf(options), { ...task, recoveries }))

@@ -7,10 +7,10 @@ import { writeFile } from 'node:fs/promises'
 import { setTimeout as delay } from 'node:timers/promises'
 import { type Command, Option } from 'commander'
 import type { Logger } from 'pino'
-import { acquireNodeLock } from '../../base/system/directory-lock.js'
-import { makeDurable } from '../../base/util/durable-file.js'
-import { exists } from '../../base/util/files.js'
-import { StrayErrors } from '../../base/util/stray-errors.js'
+import { acquireNodeLock } from '../../base/system/directory-lock.ts'
+import { makeDurable } from '../../base/util/durable-file.ts'
+import { exists } from '../../base/util/files.ts'
+import { StrayErrors } from '../../base/util/stray-errors.ts'
 import {
   checkPorts,
   closeToOthers,
@@ -23,16 +23,16 @@ import {
   ownVariables,
   refuseLostHistory,
   variableOf
-} from '../../config/index.js'
-import type { RunningNode } from '../../node/index.js'
-import { CliError } from '../errors.js'
-import { forgetFailure, recordFailure } from '../operator/last-failure.js'
-import { loadNode } from '../operator/node-api.js'
-import { listenAddress } from '../options.js'
-import { NODE_IGNORES, NODE_STOP_SIGNALS, onStopSignal, URGENT_SIGNALS } from '../signals.js'
-import { exitAfterOutput, exitNow } from '../start/exit.js'
-import { watchParent } from '../start/parent.js'
-import { createNodeLogger, LOG_FORMATS, type NodeLogOptions } from '../terminal/log.js'
+} from '../../config/index.ts'
+import type { RunningNode } from '../../node/index.ts'
+import { CliError } from '../errors.ts'
+import { forgetFailure, recordFailure } from '../operator/last-failure.ts'
+import { loadNode } from '../operator/node-api.ts'
+import { listenAddress } from '../options.ts'
+import { NODE_IGNORES, NODE_STOP_SIGNALS, onStopSignal, URGENT_SIGNALS } from '../signals.ts'
+import { exitAfterOutput, exitNow } from '../start/exit.ts'
+import { watchParent } from '../start/parent.ts'
+import { createNodeLogger, LOG_FORMATS, type NodeLogOptions } from '../terminal/log.ts'
 
 /** Resolves with the name of the first signal, or 'parent' when the process that started us is gone. */
 function waitForStop(log: Logger, parentGone: Promise<void>): Promise<string> {

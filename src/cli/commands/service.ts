@@ -1,9 +1,9 @@
 /** Declares `hp-p2p service`. The work is in ../service, which is loaded only when it is needed. */
 import type { Command } from 'commander'
-import { addRecipientOptions } from '../operator/age-options.js'
-import { onlyOnce } from '../options.js'
-import type { InstallOptions } from '../service/install.js'
-import type { PlanOptions } from '../service/plan.js'
+import { addRecipientOptions } from '../operator/age-options.ts'
+import { onlyOnce } from '../options.ts'
+import type { InstallOptions } from '../service/install.ts'
+import type { PlanOptions } from '../service/plan.ts'
 
 const ABOUT = `
 It moves the stopped node to /var/lib/hp-p2p, under the account hp-p2p, makes a backup, and ends with \`doctor\`.
@@ -34,7 +34,7 @@ export function addServiceCommands(program: Command): void {
     .option('--dry-run', 'print the steps, and change nothing')
     .addHelpText('after', ABOUT)
     .action(async (dir: string, options: InstallOptions) =>
-      (await import('../service/install.js')).installService(dir, options)
+      (await import('../service/install.ts')).installService(dir, options)
     )
   service
     .command('remove <dir>')
@@ -42,6 +42,6 @@ export function addServiceCommands(program: Command): void {
     .option('--dry-run', 'print the steps, and change nothing')
     .addHelpText('after', '\nExample:\n  sudo hp-p2p service remove node1')
     .action(async (dir: string, options: PlanOptions) =>
-      (await import('../service/remove.js')).removeService(dir, options)
+      (await import('../service/remove.ts')).removeService(dir, options)
     )
 }

@@ -1,18 +1,18 @@
 /** `hp-p2p id`, `status` and `health` print a node's identity, its status, and the result of its health probes. */
 
 import type { Command } from 'commander'
-import { bareIdOf } from '../../base/model/network-id.js'
-import { loadConfig } from '../../config/index.js'
-import { adminRequest } from '../../operator/admin-api/index.js'
-import { identify } from '../operator/identity.js'
-import { chooseAddressToShare } from '../operator/invitation-addresses.js'
-import { explainAbsence } from '../operator/last-failure.js'
-import { findNetworkId } from '../operator/network-id.js'
-import { orOffline } from '../operator/node-api.js'
-import { loadNames, loadPeers } from '../operator/node-names.js'
-import { formatStatus } from '../operator/status-text.js'
-import { type JsonOption, requireContractDir } from '../options.js'
-import { printFields, printLine, printNote, printValue } from '../terminal/output.js'
+import { bareIdOf } from '../../base/model/network-id.ts'
+import { loadConfig } from '../../config/index.ts'
+import { adminRequest } from '../../operator/admin-api/index.ts'
+import { identify } from '../operator/identity.ts'
+import { chooseAddressToShare } from '../operator/invitation-addresses.ts'
+import { explainAbsence } from '../operator/last-failure.ts'
+import { findNetworkId } from '../operator/network-id.ts'
+import { orOffline } from '../operator/node-api.ts'
+import { loadNames, loadPeers } from '../operator/node-names.ts'
+import { formatStatus } from '../operator/status-text.ts'
+import { type JsonOption, requireContractDir } from '../options.ts'
+import { printFields, printLine, printNote, printValue } from '../terminal/output.ts'
 
 async function runId(dir: string, options: JsonOption): Promise<void> {
   await requireContractDir(dir)

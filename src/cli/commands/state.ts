@@ -5,17 +5,17 @@
 
 import { join } from 'node:path'
 import type { Command } from 'commander'
-import type { EntrySummary, StateDifference } from '../../base/model/differences.js'
-import { exists } from '../../base/util/files.js'
-import { contractPaths, isContractDir } from '../../config/index.js'
-import { adminPost, adminRequest, type StateDiffView, type StateRootView } from '../../operator/admin-api/index.js'
-import { CliError } from '../errors.js'
-import { noteIfCutOff } from '../operator/data-age.js'
-import { orOffline, withLedgers } from '../operator/node-api.js'
-import { isMarkedAsNoNode, requireContractDir, wholeNumber } from '../options.js'
-import { printable, printFields, printLine, printNote, printValue } from '../terminal/output.js'
-import { readPeer } from '../terminal/pasted.js'
-import { formatTable } from '../terminal/table.js'
+import type { EntrySummary, StateDifference } from '../../base/model/differences.ts'
+import { exists } from '../../base/util/files.ts'
+import { contractPaths, isContractDir } from '../../config/index.ts'
+import { adminPost, adminRequest, type StateDiffView, type StateRootView } from '../../operator/admin-api/index.ts'
+import { CliError } from '../errors.ts'
+import { noteIfCutOff } from '../operator/data-age.ts'
+import { orOffline, withLedgers } from '../operator/node-api.ts'
+import { isMarkedAsNoNode, requireContractDir, wholeNumber } from '../options.ts'
+import { printable, printFields, printLine, printNote, printValue } from '../terminal/output.ts'
+import { readPeer } from '../terminal/pasted.ts'
+import { formatTable } from '../terminal/table.ts'
 
 /** The node reads a whole state for `--files`. */
 const DIFF_TIMEOUT_MS = 1_800_000
@@ -41,7 +41,7 @@ async function askNode(dir: string): Promise<StateHash> {
 }
 
 async function hashFiles(stateDir: string, findLedger: (root: string) => Promise<StateRootView | null>) {
-  const { hashState, measureTree } = await import('../../storage/state/index.js')
+  const { hashState, measureTree } = await import('../../storage/state/index.ts')
   const { root, tree, bytes } = await hashState(stateDir)
   const { files } = measureTree(tree)
   return { of: 'files', root, files, bytes, isIntact: true, ledger: await findLedger(root) } satisfies StateHash

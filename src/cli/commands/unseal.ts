@@ -2,13 +2,13 @@
 
 import { writeFile } from 'node:fs/promises'
 import type { Command } from 'commander'
-import { errorCodeOf } from '../../base/util/thrown.js'
-import { readKeyFile } from '../../client/key-file.js'
-import type { KeyPair } from '../../client/keys.js'
-import { CliError, usageError } from '../errors.js'
-import { readNamedFile, refuseSharedStdin, STDIO } from '../named-file.js'
-import { printableLines, printLine } from '../terminal/output.js'
-import { phraseOption, readPhraseFile, readPipedKey, type UserOptions } from '../user/key-pair.js'
+import { errorCodeOf } from '../../base/util/thrown.ts'
+import { readKeyFile } from '../../client/key-file.ts'
+import type { KeyPair } from '../../client/keys.ts'
+import { CliError, usageError } from '../errors.ts'
+import { readNamedFile, refuseSharedStdin, STDIO } from '../named-file.ts'
+import { printableLines, printLine } from '../terminal/output.ts'
+import { phraseOption, readPhraseFile, readPipedKey, type UserOptions } from '../user/key-pair.ts'
 
 interface UnsealOptions extends UserOptions {
   output?: string
@@ -32,7 +32,7 @@ async function runUnseal(file: string = STDIO, options: UnsealOptions): Promise<
   refuseSharedStdin({ 'the sealed data': file === STDIO, 'the key': (options.key ?? options.phrase) === STDIO })
   const keyPair = await loadKeyPair(options)
   // No other command needs the cipher's code.
-  const { unseal } = await import('../../client/seal.js')
+  const { unseal } = await import('../../client/seal.ts')
   const plain = await unseal(await readNamedFile(file), keyPair)
   if (options.output !== undefined && options.output !== STDIO) await writeNewFile(options.output, plain)
   else if (process.stdout.isTTY) printLine(printableLines(new TextDecoder().decode(plain)))

@@ -1,9 +1,9 @@
 /** The subcommands of `hp-p2p integration` with which an operator gets a webhook past a fault. They need a running node. */
 
 import type { Command } from 'commander'
-import { adminPost, MAX_SEQ } from '../../operator/admin-api/index.js'
-import { type JsonOption, requireContractDir, wholeNumber } from '../options.js'
-import { printLine, printNote, printValue } from '../terminal/output.js'
+import { adminPost, MAX_SEQ } from '../../operator/admin-api/index.ts'
+import { type JsonOption, requireContractDir, wholeNumber } from '../options.ts'
+import { printLine, printNote, printValue } from '../terminal/output.ts'
 
 type SkipOptions = JsonOption & { reply?: boolean }
 

@@ -14,16 +14,16 @@
  */
 import { rename } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { createKeyPair, type KeyPair } from '../../base/crypto/index.js'
-import type { PublicKey } from '../../base/model/index.js'
-import { acquireNodeLock } from '../../base/system/directory-lock.js'
-import { replaceFile, syncFolder, syncUpwards } from '../../base/util/durable-file.js'
-import { listIfThere, removeAll } from '../../base/util/files.js'
-import { messageOf } from '../../base/util/thrown.js'
-import { isContractDir, parseSecretKey, readConfigValues, writeConfig } from '../../config/index.js'
-import { WrongValue } from '../../config/specs.js'
-import { CliError } from '../errors.js'
-import type { Records } from './records.js'
+import { createKeyPair, type KeyPair } from '../../base/crypto/index.ts'
+import type { PublicKey } from '../../base/model/index.ts'
+import { acquireNodeLock } from '../../base/system/directory-lock.ts'
+import { replaceFile, syncFolder, syncUpwards } from '../../base/util/durable-file.ts'
+import { listIfThere, removeAll } from '../../base/util/files.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import { isContractDir, parseSecretKey, readConfigValues, writeConfig } from '../../config/index.ts'
+import { WrongValue } from '../../config/specs.ts'
+import { CliError } from '../errors.ts'
+import type { Records } from './records.ts'
 
 export interface NodeKey {
   pair: KeyPair

@@ -6,16 +6,16 @@ import { hostname } from 'node:os'
 import { resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { Command, Option } from 'commander'
-import { messageOf } from '../../base/util/thrown.js'
-import { explainRolloutBlocker } from '../../operator/admin-api/health.js'
-import { adminPost, adminRequest } from '../../operator/admin-api/index.js'
-import { CliError, usageError } from '../errors.js'
-import { readPlainHistory } from '../operator/history-option.js'
-import { recoveryOption } from '../operator/recovery-option.js'
-import { nodeAddress } from '../options.js'
-import { addGrantOptions } from '../project/grants.js'
-import { printable, printableLines, printNote } from '../terminal/output.js'
-import type { SourceOptions } from './sources.js'
+import { messageOf } from '../../base/util/thrown.ts'
+import { explainRolloutBlocker } from '../../operator/admin-api/health.ts'
+import { adminPost, adminRequest } from '../../operator/admin-api/index.ts'
+import { CliError, usageError } from '../errors.ts'
+import { readPlainHistory } from '../operator/history-option.ts'
+import { recoveryOption } from '../operator/recovery-option.ts'
+import { nodeAddress } from '../options.ts'
+import { addGrantOptions } from '../project/grants.ts'
+import { printable, printableLines, printNote } from '../terminal/output.ts'
+import type { SourceOptions } from './sources.ts'
 
 interface PrepareOptions extends SourceOptions {
   dir: string
@@ -52,7 +52,7 @@ function readValidators({ validators, name, invitationFile }: PrepareOptions): s
 
 /** Returns a further line for the log if that fails, as under a Role that may not list pods. */
 async function unblockRollout(name: string, pods: string[]): Promise<string> {
-  const { replaceStuckPods } = await import('./stuck-pods.js')
+  const { replaceStuckPods } = await import('./stuck-pods.ts')
   try {
     for (const pod of await replaceStuckPods(name, pods))
       printNote(`deleted the pod ${pod}, which had an outdated manifest and ran no node`)
@@ -69,11 +69,11 @@ async function runPrepare(options: PrepareOptions): Promise<void> {
   const addresses = peers.map(nodeAddress)
   const keyFile = resolve(options.keyFile)
   // `ready` runs every few seconds, and needs none of these.
-  const { foundFrom, joinInvited, joinSiblings } = await import('./sources.js')
-  const { prepareVolume } = await import('./prepare.js')
+  const { foundFrom, joinInvited, joinSiblings } = await import('./sources.ts')
+  const { prepareVolume } = await import('./prepare.ts')
   const records = options.secrets
-    ? (await import('./kubernetes.js')).secretRecords(name)
-    : (await import('./records.js')).fileRecords(keyFile, options.shared)
+    ? (await import('./kubernetes.ts')).secretRecords(name)
+    : (await import('./records.ts')).fileRecords(keyFile, options.shared)
   let said = { why: '', atMs: 0 }
   await prepareVolume({
     dir: resolve(options.dir),
@@ -111,7 +111,7 @@ async function runLeave({ dir }: { dir: string }): Promise<void> {
 }
 
 async function runCopyProject(from: string, to: string, { keep = '' }: { keep?: string }): Promise<void> {
-  const { copyWithoutSecrets } = await import('./copy-project.js')
+  const { copyWithoutSecrets } = await import('./copy-project.ts')
   const kept = keep.split(',').flatMap((path) => path.trim() || [])
   const leftOut = await copyWithoutSecrets(from, to, kept)
   for (const { path, what } of leftOut) printNote(printable(`left out of the image: ${path} (${what})`))

@@ -5,9 +5,9 @@
 import { randomBytes } from 'node:crypto'
 import { link, readFile, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { replaceFile, syncDir } from '../../base/util/durable-file.js'
-import { errorCodeOf, nullOn } from '../../base/util/thrown.js'
-import { toText } from '../named-file.js'
+import { replaceFile, syncDir } from '../../base/util/durable-file.ts'
+import { errorCodeOf, nullOn } from '../../base/util/thrown.ts'
+import { toText } from '../named-file.ts'
 
 /** Every change is durable once it resolves. Whatever keeps a method from knowing the answer is an error. */
 export interface Entry {

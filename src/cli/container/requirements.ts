@@ -4,12 +4,12 @@
  */
 
 import { basename } from 'node:path'
-import { findInPath } from '../../base/util/executable.js'
-import { exists } from '../../base/util/files.js'
-import { loadConfig } from '../../config/index.js'
-import { CONTRACT_PATH } from '../../contract/process/command.js'
-import { findMissingProgram } from '../../contract/sandbox/programs.js'
-import { CliError } from '../errors.js'
+import { findInPath } from '../../base/util/executable.ts'
+import { exists } from '../../base/util/files.ts'
+import { loadConfig } from '../../config/index.ts'
+import { CONTRACT_PATH } from '../../contract/process/command.ts'
+import { findMissingProgram } from '../../contract/sandbox/programs.ts'
+import { CliError } from '../errors.ts'
 
 const PACKAGES_ADVICE =
   'name its Debian package in PACKAGES (in .env for Compose, otherwise with --build-arg), and build the image again'

@@ -6,7 +6,7 @@
  * pods in which no node runs. Their volumes and keys stay, and the StatefulSet recreates them.
  */
 import * as v from 'valibot'
-import { callFromPod, type KubernetesApi } from './kubernetes.js'
+import { callFromPod, type KubernetesApi } from './kubernetes.ts'
 
 const STATEFUL_SET = v.object({
   metadata: v.object({ generation: v.number() }),

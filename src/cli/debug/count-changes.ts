@@ -1,11 +1,11 @@
 /** Lets the process of src/operator/query find what a dry run's execution has changed. */
 import { mkdir, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
-import { messageOf } from '../../base/util/thrown.js'
-import type { Cell } from '../../operator/admin-api/query.js'
-import type { DataChange, FileChange } from '../../operator/query/changes.js'
-import { readFromProcess } from '../../operator/query-process.js'
-import type { DirNode, StateStore, TreeNode } from '../../storage/state/index.js'
+import { messageOf } from '../../base/util/thrown.ts'
+import type { Cell } from '../../operator/admin-api/query.ts'
+import type { DataChange, FileChange } from '../../operator/query/changes.ts'
+import { readFromProcess } from '../../operator/query-process.ts'
+import type { DirNode, StateStore, TreeNode } from '../../storage/state/index.ts'
 
 export type { DataChange }
 

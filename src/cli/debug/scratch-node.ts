@@ -5,24 +5,24 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pino } from 'pino'
-import { outputsRootOf } from '../../base/codec/index.js'
-import { LOG_FILES } from '../../base/logs/index.js'
-import type { Hash, Ledger } from '../../base/model/index.js'
-import { removeAll } from '../../base/util/files.js'
-import { contractPaths, type NodeConfig } from '../../config/index.js'
+import { outputsRootOf } from '../../base/codec/index.ts'
+import { LOG_FILES } from '../../base/logs/index.ts'
+import type { Hash, Ledger } from '../../base/model/index.ts'
+import { removeAll } from '../../base/util/files.ts'
+import { contractPaths, type NodeConfig } from '../../config/index.ts'
 import type {
   ContractLimits,
   ContractRunner,
   DeployedProgram,
   Execution,
   ExecutionOutcome
-} from '../../contract/index.js'
-import { executeUndoing } from '../../contract/run/undo.js'
-import { openStateStore } from '../../engine/replication/stopped.js'
-import { recordAnswers } from '../../engine/run/ledger-requests.js'
-import { contractLimits, createRunner, type RunnerPlace } from '../../engine/run/runner.js'
-import { LocalResult } from '../../storage/compare/index.js'
-import { isStateError, OPEN_READ, rootOf, type StateStore } from '../../storage/state/index.js'
+} from '../../contract/index.ts'
+import { executeUndoing } from '../../contract/run/undo.ts'
+import { openStateStore } from '../../engine/replication/stopped.ts'
+import { recordAnswers } from '../../engine/run/ledger-requests.ts'
+import { contractLimits, createRunner, type RunnerPlace } from '../../engine/run/runner.ts'
+import { LocalResult } from '../../storage/compare/index.ts'
+import { isStateError, OPEN_READ, rootOf, type StateStore } from '../../storage/state/index.ts'
 
 const LOGS = [LOG_FILES.stdout, LOG_FILES.stderr]
 const PRINTED_BYTES_MAX = 8192

@@ -4,12 +4,12 @@
  * tells the operator how to go back.
  */
 import { setTimeout as delay } from 'node:timers/promises'
-import { shellWord } from '../../base/util/shell-word.js'
-import { traceRollbacks } from '../../governance/deploy/history.js'
-import { nameProgram } from '../../governance/deploy/undone-words.js'
-import { adminRequest, type Deployment, type LedgerView } from '../../operator/admin-api/index.js'
-import { CliError } from '../errors.js'
-import { refuseUndone } from './undone.js'
+import { shellWord } from '../../base/util/shell-word.ts'
+import { traceRollbacks } from '../../governance/deploy/history.ts'
+import { nameProgram } from '../../governance/deploy/undone-words.ts'
+import { adminRequest, type Deployment, type LedgerView } from '../../operator/admin-api/index.ts'
+import { CliError } from '../errors.ts'
+import { refuseUndone } from './undone.ts'
 
 const POLL_MS = 200
 /** A slow validator can cost one execution its agreement, whatever the program does. */

@@ -1,12 +1,12 @@
 /** Describes how a new program differs from the one in force, so that an operator sees what `deploy` would approve. */
 import { isDeepStrictEqual } from 'node:util'
-import { formatBytes, formatCount } from '../../base/util/format.js'
-import { shellWord } from '../../base/util/shell-word.js'
-import { isNeed } from '../../config/index.js'
-import { findDeployedBinary } from '../../governance/programs/command.js'
-import { PAGE_FOLDER } from '../../governance/programs/page.js'
-import type { ProgramView } from '../../operator/admin-api/index.js'
-import { hasHashedName } from '../../users/http/hashed-names.js'
+import { formatBytes, formatCount } from '../../base/util/format.ts'
+import { shellWord } from '../../base/util/shell-word.ts'
+import { isNeed } from '../../config/index.ts'
+import { findDeployedBinary } from '../../governance/programs/command.ts'
+import { PAGE_FOLDER } from '../../governance/programs/page.ts'
+import type { ProgramView } from '../../operator/admin-api/index.ts'
+import { hasHashedName } from '../../users/http/hashed-names.ts'
 
 const LISTED_MAX = 40
 

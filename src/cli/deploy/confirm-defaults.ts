@@ -2,10 +2,10 @@
  * Stops `deploy`, `dev` and `devnet` from replacing a program by one with other defaults of the adapter, until the operator
  * has seen the changes and has confirmed them.
  */
-import { adaptedOf } from '../../adapters/arguments.js'
-import { CliError } from '../errors.js'
-import { describeChangedDefaults, findRelease } from '../project/adapters/changed-defaults.js'
-import { printable, printNote } from '../terminal/output.js'
+import { adaptedOf } from '../../adapters/arguments.ts'
+import { CliError } from '../errors.ts'
+import { describeChangedDefaults, findRelease } from '../project/adapters/changed-defaults.ts'
+import { printable, printNote } from '../terminal/output.ts'
 
 export interface ConfirmOptions {
   acceptDefaults?: boolean

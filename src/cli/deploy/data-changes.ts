@@ -1,10 +1,10 @@
 /** Prints what the program of a dry run has done to the data. */
 
-import { describeDataChange, needsBackup } from '../../base/util/data-change-words.js'
-import { DEFAULT_DATABASE } from '../../operator/admin-api/query.js'
-import type { DataChange } from '../debug/count-changes.js'
-import { printable, printLine, printNote } from '../terminal/output.js'
-import { formatTable } from '../terminal/table.js'
+import { describeDataChange, needsBackup } from '../../base/util/data-change-words.ts'
+import { DEFAULT_DATABASE } from '../../operator/admin-api/query.ts'
+import type { DataChange } from '../debug/count-changes.ts'
+import { printable, printLine, printNote } from '../terminal/output.ts'
+import { formatTable } from '../terminal/table.ts'
 
 type Counted = Exclude<DataChange, { of: 'unknown' }>
 

@@ -3,20 +3,20 @@
  * trial of a real deploy.
  */
 import { join } from 'node:path'
-import { maySkipMigration } from '../../base/compat/old-libraries.js'
-import type { Hash } from '../../base/model/index.js'
-import { shellWord } from '../../base/util/shell-word.js'
-import { loadConfig, type NodeConfig } from '../../config/index.js'
-import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
-import { selectLastWords } from '../../contract/run/hints.js'
-import { findProgram } from '../../governance/deploy/store.js'
-import { adminExportState, adminRequest, type ProgramView } from '../../operator/admin-api/index.js'
-import type { TrialReport } from '../debug/try-program.js'
-import { CliError } from '../errors.js'
-import { printable, printLine, printNote } from '../terminal/output.js'
-import { printDataChanges } from './data-changes.js'
-import { warnOfProgramFaults } from './faults.js'
-import { describeTextChanges } from './text-diff.js'
+import { maySkipMigration } from '../../base/compat/old-libraries.ts'
+import type { Hash } from '../../base/model/index.ts'
+import { shellWord } from '../../base/util/shell-word.ts'
+import { loadConfig, type NodeConfig } from '../../config/index.ts'
+import { ORIGINAL_PROGRAM } from '../../consensus/approvals.ts'
+import { selectLastWords } from '../../contract/run/hints.ts'
+import { findProgram } from '../../governance/deploy/store.ts'
+import { adminExportState, adminRequest, type ProgramView } from '../../operator/admin-api/index.ts'
+import type { TrialReport } from '../debug/try-program.ts'
+import { CliError } from '../errors.ts'
+import { printable, printLine, printNote } from '../terminal/output.ts'
+import { printDataChanges } from './data-changes.ts'
+import { warnOfProgramFaults } from './faults.ts'
+import { describeTextChanges } from './text-diff.ts'
 
 export interface DryRunTarget {
   hash: Hash
@@ -69,7 +69,7 @@ export async function tryOnCopy(
     tip: { seq, hash: lcl },
     exportState: (aborted: AbortSignal) => adminExportState(dir, aborted)
   }
-  const { tryProgram } = await import('../debug/try-program.js')
+  const { tryProgram } = await import('../debug/try-program.ts')
   return await tryProgram(program, node, { workDir: join(workDir, 'trial'), isTrusted }, signal)
 }
 

@@ -1,7 +1,7 @@
 /** Reports the faults that a program has printed in its first execution, such as a failed job. */
-import { describeProgramFault, type ProgramFault } from '../../base/model/program-fault.js'
-import { CliError } from '../errors.js'
-import { printable, printNote } from '../terminal/output.js'
+import { describeProgramFault, type ProgramFault } from '../../base/model/program-fault.ts'
+import { CliError } from '../errors.ts'
+import { printable, printNote } from '../terminal/output.ts'
 
 export function warnOfProgramFaults(faults: readonly ProgramFault[] = []): void {
   for (const fault of faults) printNote(printable(`warning: ${describeProgramFault(fault)}`))

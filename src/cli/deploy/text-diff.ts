@@ -6,12 +6,12 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { structuredPatch } from 'diff'
-import { tryDecodeText } from '../../base/codec/frames.js'
-import { formatCount } from '../../base/util/format.js'
-import type { ProgramView } from '../../operator/admin-api/index.js'
-import { printable } from '../terminal/output.js'
-import { isLibrary, splitBundle } from './bundles.js'
-import { findChanges, ownFilesFirst } from './changes.js'
+import { tryDecodeText } from '../../base/codec/frames.ts'
+import { formatCount } from '../../base/util/format.ts'
+import type { ProgramView } from '../../operator/admin-api/index.ts'
+import { printable } from '../terminal/output.ts'
+import { isLibrary, splitBundle } from './bundles.ts'
+import { findChanges, ownFilesFirst } from './changes.ts'
 
 const LIMITS = { files: 40, fileBytes: 4 * 1024 * 1024, edits: 2000, lines: 300, lineLength: 500 }
 /** For one bundle. The author's own modules get more lines than a file, because no library is among them. */

@@ -4,11 +4,11 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Hash } from '../../base/model/index.js'
-import { describeUndone } from '../../governance/deploy/undone-words.js'
-import { findStatus, type UndoneDeploy } from '../../operator/admin-api/index.js'
-import { CliError } from '../errors.js'
-import { printable, printNote } from '../terminal/output.js'
+import type { Hash } from '../../base/model/index.ts'
+import { describeUndone } from '../../governance/deploy/undone-words.ts'
+import { findStatus, type UndoneDeploy } from '../../operator/admin-api/index.ts'
+import { CliError } from '../errors.ts'
+import { printable, printNote } from '../terminal/output.ts'
 
 /**
  * How long to wait for the node's own execution, which gives the reason. It may learn of the failure from peers first.

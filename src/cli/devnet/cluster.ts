@@ -3,19 +3,19 @@
  * the second kills them, and the third exits without cleaning up.
  */
 import { once } from 'node:events'
-import { formatCount } from '../../base/util/format.js'
-import { shellWord } from '../../base/util/shell-word.js'
-import { variableOf } from '../../config/index.js'
-import { CliError, ScriptFailure } from '../errors.js'
-import { onStopSignal, URGENT_SIGNALS } from '../signals.js'
-import { exitNow } from '../start/exit.js'
-import { printable, printLine, printNote } from '../terminal/output.js'
-import { formatTable } from '../terminal/table.js'
-import { DifferenceReports } from './difference-reports.js'
-import { warnOfLimits } from './limit-warnings.js'
-import type { Network } from './network.js'
-import { NodeProcess } from './node-process.js'
-import { userUrls } from './ports.js'
+import { formatCount } from '../../base/util/format.ts'
+import { shellWord } from '../../base/util/shell-word.ts'
+import { variableOf } from '../../config/index.ts'
+import { CliError, ScriptFailure } from '../errors.ts'
+import { onStopSignal, URGENT_SIGNALS } from '../signals.ts'
+import { exitNow } from '../start/exit.ts'
+import { printable, printLine, printNote } from '../terminal/output.ts'
+import { formatTable } from '../terminal/table.ts'
+import { DifferenceReports } from './difference-reports.ts'
+import { warnOfLimits } from './limit-warnings.ts'
+import type { Network } from './network.ts'
+import { NodeProcess } from './node-process.ts'
+import { userUrls } from './ports.ts'
 
 const START_TIMEOUT_MS = 90_000
 const SANDBOX = variableOf('sandbox')

@@ -2,10 +2,10 @@
 import { closeSync, constants, fstatSync, lstatSync, openSync, readdirSync, readSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { StringDecoder } from 'node:string_decoder'
-import { LOG_FILES } from '../../base/logs/index.js'
-import { orElse } from '../../base/util/thrown.js'
-import { contractPaths } from '../../config/index.js'
-import { printable } from '../terminal/output.js'
+import { LOG_FILES } from '../../base/logs/index.ts'
+import { orElse } from '../../base/util/thrown.ts'
+import { contractPaths } from '../../config/index.ts'
+import { printable } from '../terminal/output.ts'
 
 const POLL_MS = 100
 /** A terminal could not keep up with more than this from one file in one poll. */

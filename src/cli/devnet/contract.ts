@@ -4,15 +4,15 @@
  */
 
 import { basename, join, resolve } from 'node:path'
-import { findInPath } from '../../base/util/executable.js'
-import { exists, statOrNull } from '../../base/util/files.js'
-import { isNeed } from '../../config/index.js'
-import { CliError, usageError } from '../errors.js'
-import { checkProgram } from '../operator/own-program.js'
-import { type AdapterFlags, isAdapter } from '../project/adapters/choice.js'
-import { EXAMPLES, listExamples } from '../project/build.js'
-import { CONTRACT_JSON, nameOfFile, readContractJson } from '../project/contract-json.js'
-import { grantAll } from '../project/grants.js'
+import { findInPath } from '../../base/util/executable.ts'
+import { exists, statOrNull } from '../../base/util/files.ts'
+import { isNeed } from '../../config/index.ts'
+import { CliError, usageError } from '../errors.ts'
+import { checkProgram } from '../operator/own-program.ts'
+import { type AdapterFlags, isAdapter } from '../project/adapters/choice.ts'
+import { EXAMPLES, listExamples } from '../project/build.ts'
+import { CONTRACT_JSON, nameOfFile, readContractJson } from '../project/contract-json.ts'
+import { grantAll } from '../project/grants.ts'
 import {
   type PrepareOptions,
   type Program,
@@ -20,8 +20,8 @@ import {
   writeBin,
   writeProgram,
   writeState
-} from '../project/prepare.js'
-import { printable } from '../terminal/output.js'
+} from '../project/prepare.ts'
+import { printable } from '../terminal/output.ts'
 
 /** A contract ready to be put into node directories. */
 export interface Contract {

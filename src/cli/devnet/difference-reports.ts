@@ -1,9 +1,9 @@
 import { basename } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { parseLogFields } from '../../base/logs/index.js'
-import { DIFFERENCE_EVENTS, LOG_EVENT } from '../../base/util/log-events.js'
-import { printable } from '../terminal/output.js'
-import type { NodeProcess } from './node-process.js'
+import { parseLogFields } from '../../base/logs/index.ts'
+import { DIFFERENCE_EVENTS, LOG_EVENT } from '../../base/util/log-events.ts'
+import { printable } from '../terminal/output.ts'
+import type { NodeProcess } from './node-process.ts'
 
 /** A node queries its peers before it can explain a difference. A network that is stopping waits this long for that. */
 const REPORT_WAIT_MS = 15_000

@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { shellWord } from '../../base/util/shell-word.js'
-import { PAGE_FOLDER } from '../../governance/programs/page.js'
-import { adapterOf } from '../project/adapters/advice.js'
-import { printable } from '../terminal/output.js'
-import type { Network } from './network.js'
-import { HOST } from './ports.js'
+import { shellWord } from '../../base/util/shell-word.ts'
+import { PAGE_FOLDER } from '../../governance/programs/page.ts'
+import { adapterOf } from '../project/adapters/advice.ts'
+import { printable } from '../terminal/output.ts'
+import type { Network } from './network.ts'
+import { HOST } from './ports.ts'
 
 type Served = Pick<Network, 'basePort' | 'peerBasePort' | 'sample'>
 

@@ -1,6 +1,6 @@
-import { parseLogFields } from '../../base/logs/index.js'
-import { printable } from '../terminal/output.js'
-import type { NodeProcess } from './node-process.js'
+import { parseLogFields } from '../../base/logs/index.ts'
+import { printable } from '../terminal/output.ts'
+import type { NodeProcess } from './node-process.ts'
 
 /**
  * A devnet lifts some limits on users. This warns once for each of them when a node logs that the default would have

@@ -9,22 +9,22 @@ import { readdir, readFile, rename } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import * as v from 'valibot'
-import { createKeyPair } from '../../base/crypto/index.js'
-import { acquireNodeLock, refuseNewerFormat } from '../../base/system/directory-lock.js'
-import { makeDurable, replaceFile } from '../../base/util/durable-file.js'
-import { makeDirs, removeAll, withTempDir } from '../../base/util/files.js'
-import { formatCount } from '../../base/util/format.js'
-import { errorCodeOf } from '../../base/util/thrown.js'
-import { createContractDir, isDeployed, loadConfig, readConfigValues, writeConfig } from '../../config/index.js'
-import { findSandboxLack } from '../../contract/index.js'
-import { type ConfirmOptions, confirmDefaults } from '../deploy/confirm-defaults.js'
-import { CliError, usageError } from '../errors.js'
-import { peerIdOf } from '../operator/identity.js'
-import type { AdapterFlags } from '../project/adapters/choice.js'
-import { nameOfFile } from '../project/contract-json.js'
-import { grantAll } from '../project/grants.js'
-import { type Contract, namesOfContract, prepareContract } from './contract.js'
-import { devkitPorts, isDevkitFolder, readDevkitFolder, type Seed } from './devkit.js'
+import { createKeyPair } from '../../base/crypto/index.ts'
+import { acquireNodeLock, refuseNewerFormat } from '../../base/system/directory-lock.ts'
+import { makeDurable, replaceFile } from '../../base/util/durable-file.ts'
+import { makeDirs, removeAll, withTempDir } from '../../base/util/files.ts'
+import { formatCount } from '../../base/util/format.ts'
+import { errorCodeOf } from '../../base/util/thrown.ts'
+import { createContractDir, isDeployed, loadConfig, readConfigValues, writeConfig } from '../../config/index.ts'
+import { findSandboxLack } from '../../contract/index.ts'
+import { type ConfirmOptions, confirmDefaults } from '../deploy/confirm-defaults.ts'
+import { CliError, usageError } from '../errors.ts'
+import { peerIdOf } from '../operator/identity.ts'
+import type { AdapterFlags } from '../project/adapters/choice.ts'
+import { nameOfFile } from '../project/contract-json.ts'
+import { grantAll } from '../project/grants.ts'
+import { type Contract, namesOfContract, prepareContract } from './contract.ts'
+import { devkitPorts, isDevkitFolder, readDevkitFolder, type Seed } from './devkit.ts'
 import {
   addressKeysOf,
   DEFAULT_NODES,
@@ -34,7 +34,7 @@ import {
   NODES_MAX,
   type PortPlan,
   requireFreePorts
-} from './ports.js'
+} from './ports.ts'
 
 const PORT = v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535))
 

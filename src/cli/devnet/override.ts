@@ -1,9 +1,9 @@
 /** Translates hp.cfg.override, a part of HotPocket's own hp.cfg, into keys of this node's hp.cfg. */
-import { CONFIG_RANGES } from '../../base/codec/limits.js'
-import type { ConfigNumber, ConsensusConfig } from '../../base/model/index.js'
-import { WIRE } from '../../base/model/wire.js'
-import { AGREED_NUMBERS, agreedKeysOf, isJsonObject } from '../../config/index.js'
-import { applyPatch, patchOf } from '../../contract/hotpocket/patch.js'
+import { CONFIG_RANGES } from '../../base/codec/limits.ts'
+import type { ConfigNumber, ConsensusConfig } from '../../base/model/index.ts'
+import { WIRE } from '../../base/model/wire.ts'
+import { AGREED_NUMBERS, agreedKeysOf, isJsonObject } from '../../config/index.ts'
+import { applyPatch, patchOf } from '../../contract/hotpocket/patch.ts'
 
 type Keys = Record<string, unknown>
 

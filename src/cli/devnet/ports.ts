@@ -1,9 +1,9 @@
 /** Assigns the loopback ports of a local network's nodes, and finds a free range for them. */
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:net'
-import { formatCount } from '../../base/util/format.js'
-import { tryPort } from '../../config/index.js'
-import { CliError, usageError } from '../errors.js'
+import { formatCount } from '../../base/util/format.ts'
+import { tryPort } from '../../config/index.ts'
+import { CliError, usageError } from '../errors.ts'
 
 export const HOST = '127.0.0.1'
 export const DEFAULT_NODES = 4

@@ -1,15 +1,15 @@
 /** `unl add` for several keys. A node takes them in one request, so that it can add them in one ledger. */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import type { PublicKey } from '../../base/model/index.js'
-import type { NodeNames } from '../../config/names.js'
-import { AdminError, adminPost, adminRequest, type ConfigView } from '../../operator/admin-api/index.js'
-import { CliError } from '../errors.js'
-import { requireContractDir } from '../options.js'
-import { printable, printLine, printNote, printValue } from '../terminal/output.js'
-import { type ApprovalOptions, describeSupport, NOT_COUNTED, waitMsOf } from './approvals.js'
-import { loadShownNames } from './node-names.js'
-import { explainOldNode } from './old-node.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import type { NodeNames } from '../../config/names.ts'
+import { AdminError, adminPost, adminRequest, type ConfigView } from '../../operator/admin-api/index.ts'
+import { CliError } from '../errors.ts'
+import { requireContractDir } from '../options.ts'
+import { printable, printLine, printNote, printValue } from '../terminal/output.ts'
+import { type ApprovalOptions, describeSupport, NOT_COUNTED, waitMsOf } from './approvals.ts'
+import { loadShownNames } from './node-names.ts'
+import { explainOldNode } from './old-node.ts'
 
 const POLL_MS = 500
 

@@ -1,9 +1,9 @@
 /** The options that name keys of age: the recipients of a backup, and the identities that open one. */
 import type { Command } from 'commander'
-import { decodeSavedText, NOT_UTF8 } from '../../base/util/saved-text.js'
-import { CliError, usageError } from '../errors.js'
-import { describeFile, readNamedFile, refuseSharedStdin, STDIO } from '../named-file.js'
-import { collect } from '../options.js'
+import { decodeSavedText, NOT_UTF8 } from '../../base/util/saved-text.ts'
+import { CliError, usageError } from '../errors.ts'
+import { describeFile, readNamedFile, refuseSharedStdin, STDIO } from '../named-file.ts'
+import { collect } from '../options.ts'
 
 export interface RecipientOptions {
   recipient?: string[]
@@ -16,7 +16,7 @@ export interface IdentityOption {
 
 const KEY_FILE_BYTES_MAX = 1024 * 1024
 
-const loadKeys = () => import('../../operator/backup/age-keys.js')
+const loadKeys = () => import('../../operator/backup/age-keys.ts')
 
 async function readKeyFile(path: string): Promise<string> {
   const text = decodeSavedText(await readNamedFile(path, KEY_FILE_BYTES_MAX))

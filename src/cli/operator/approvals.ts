@@ -7,13 +7,13 @@
  */
 import { setTimeout as delay } from 'node:timers/promises'
 import { type Command, InvalidArgumentError } from 'commander'
-import type { ConfigApproval } from '../../base/model/index.js'
-import { shellWord } from '../../base/util/shell-word.js'
-import { AGREED_KEYS } from '../../config/index.js'
-import type { NodeNames } from '../../config/names.js'
-import { isFulfilled } from '../../consensus/approvals.js'
-import { nameProgram } from '../../governance/deploy/undone-words.js'
-import { LAST_COPY, STILL_FETCHING } from '../../operator/admin-api/history-words.js'
+import type { ConfigApproval } from '../../base/model/index.ts'
+import { shellWord } from '../../base/util/shell-word.ts'
+import { AGREED_KEYS } from '../../config/index.ts'
+import type { NodeNames } from '../../config/names.ts'
+import { isFulfilled } from '../../consensus/approvals.ts'
+import { nameProgram } from '../../governance/deploy/undone-words.ts'
+import { LAST_COPY, STILL_FETCHING } from '../../operator/admin-api/history-words.ts'
 import {
   AdminError,
   type ApprovalResult,
@@ -21,13 +21,13 @@ import {
   adminRequest,
   type ConfigView,
   type PendingChangeView
-} from '../../operator/admin-api/index.js'
-import { BEFORE_STOPPING, NO_QUORUM_ADVICE } from '../../operator/admin-api/membership.js'
-import { CliError, EXIT } from '../errors.js'
-import { type JsonOption, requireContractDir, seconds } from '../options.js'
-import { printable, printLine, printNote, printValue } from '../terminal/output.js'
-import { LONG_TASK_TIMEOUT_MS } from './long-task.js'
-import { loadShownNames, withName } from './node-names.js'
+} from '../../operator/admin-api/index.ts'
+import { BEFORE_STOPPING, NO_QUORUM_ADVICE } from '../../operator/admin-api/membership.ts'
+import { CliError, EXIT } from '../errors.ts'
+import { type JsonOption, requireContractDir, seconds } from '../options.ts'
+import { printable, printLine, printNote, printValue } from '../terminal/output.ts'
+import { LONG_TASK_TIMEOUT_MS } from './long-task.ts'
+import { loadShownNames, withName } from './node-names.ts'
 
 const POLL_MS = 200
 const DEFAULT_WAIT_S = 60

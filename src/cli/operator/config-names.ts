@@ -1,9 +1,9 @@
 /** Turns the name and value of `config set` into an approval, or explains how that setting is changed instead. */
 
-import type { ConfigApproval } from '../../base/model/index.js'
-import { messageOf } from '../../base/util/thrown.js'
-import { AGREED_KEYS, AGREED_NUMBERS, CONFIG_KEY_NAMES, CONFIG_KEYS, nearestWord } from '../../config/index.js'
-import { CliError, usageError } from '../errors.js'
+import type { ConfigApproval } from '../../base/model/index.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import { AGREED_KEYS, AGREED_NUMBERS, CONFIG_KEY_NAMES, CONFIG_KEYS, nearestWord } from '../../config/index.ts'
+import { CliError, usageError } from '../errors.ts'
 
 /** Explains how to change a key of hp.cfg that `config set` does not handle. */
 function otherWay(name: string): string | null {

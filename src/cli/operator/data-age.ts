@@ -1,7 +1,7 @@
 /** Warns that a command's data comes from a node that is cut off. The note goes to stderr, which scripts do not parse. */
-import { describeSpan } from '../../base/util/duration.js'
-import { findStatus } from '../../operator/admin-api/index.js'
-import { printNote } from '../terminal/output.js'
+import { describeSpan } from '../../base/util/duration.ts'
+import { findStatus } from '../../operator/admin-api/index.ts'
+import { printNote } from '../terminal/output.ts'
 
 export async function noteIfCutOff(dir: string): Promise<void> {
   // The command itself deals with a node that does not answer.

@@ -1,8 +1,8 @@
 /** Reads the option `--history` of `new` and `join`, which becomes `history` in hp.cfg. */
 import { InvalidArgumentError } from 'commander'
-import type { History } from '../../base/model/history.js'
-import { hasThousandsPoint, isDuration, spellOutAmbiguous } from '../../base/util/duration.js'
-import { HISTORY_MIN } from '../../config/index.js'
+import type { History } from '../../base/model/history.ts'
+import { hasThousandsPoint, isDuration, spellOutAmbiguous } from '../../base/util/duration.ts'
+import { HISTORY_MIN } from '../../config/index.ts'
 
 const HISTORY_MAX = 10_000_000
 

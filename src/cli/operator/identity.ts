@@ -1,11 +1,11 @@
 /** Derives a node's public key, peer id and addresses from its hp.cfg, for commands that run while it is stopped. */
 import { publicKeyFromRaw } from '@libp2p/crypto/keys'
 import { peerIdFromPublicKey } from '@libp2p/peer-id'
-import type { PublicKey } from '../../base/model/index.js'
-import type { NodeConfig } from '../../config/index.js'
-import { publicFirst } from '../../network/addresses/addresses.js'
-import { ownAddresses } from '../../network/addresses/local-address.js'
-import type { NodeId } from '../../operator/admin-api/index.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import type { NodeConfig } from '../../config/index.ts'
+import { publicFirst } from '../../network/addresses/addresses.ts'
+import { ownAddresses } from '../../network/addresses/local-address.ts'
+import type { NodeId } from '../../operator/admin-api/index.ts'
 
 /** Nobody can dial a wildcard, so it stands for the machine's addresses. Link-local ones need a zone. */
 function expandHost(host: string): string[] {

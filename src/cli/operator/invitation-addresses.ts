@@ -1,9 +1,9 @@
 /** Chooses the few addresses of an invitation. Nobody knows where the new node is, so they serve as many places as they can. */
 
-import { isLoopback, isRelayed, needsRelay } from '../../network/addresses/addresses.js'
-import { isPublicRealm, onePerRealm, realmOf } from '../../network/addresses/realms.js'
-import type { NodeStatus } from '../../operator/admin-api/index.js'
-import { ADDRESSES_MAX } from './invitation-line.js'
+import { isLoopback, isRelayed, needsRelay } from '../../network/addresses/addresses.ts'
+import { isPublicRealm, onePerRealm, realmOf } from '../../network/addresses/realms.ts'
+import type { NodeStatus } from '../../operator/admin-api/index.ts'
+import { ADDRESSES_MAX } from './invitation-line.ts'
 
 /** A stopped node has no `reach`. */
 type Listening = { addresses: string[]; reach?: NodeStatus['reach'] }

@@ -11,14 +11,14 @@ import {
   hashOf,
   hashToBytes,
   LIMITS
-} from '../../base/codec/index.js'
-import * as pb from '../../base/codec/pb/join.js'
-import { blake3Hex } from '../../base/crypto/index.js'
-import type { Hash, PublicKey } from '../../base/model/index.js'
-import { formatNetworkId, type NamedValidators, parseNetworkId } from '../../base/model/network-id.js'
-import { CliError, usageError } from '../errors.js'
-import { formatTime } from '../terminal/output.js'
-import { INVITATION_PREFIX } from '../terminal/pasted.js'
+} from '../../base/codec/index.ts'
+import * as pb from '../../base/codec/pb/join.ts'
+import { blake3Hex } from '../../base/crypto/index.ts'
+import type { Hash, PublicKey } from '../../base/model/index.ts'
+import { formatNetworkId, type NamedValidators, parseNetworkId } from '../../base/model/network-id.ts'
+import { CliError, usageError } from '../errors.ts'
+import { formatTime } from '../terminal/output.ts'
+import { INVITATION_PREFIX } from '../terminal/pasted.ts'
 
 const CHECKSUM_BYTES = 4
 const BYTES_MAX = 4096

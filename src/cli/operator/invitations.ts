@@ -3,14 +3,14 @@
  * one-time key. Its "holder" is the node that has joined with that key.
  */
 import { setTimeout as delay } from 'node:timers/promises'
-import { createKeyPair } from '../../base/crypto/index.js'
-import type { PublicKey } from '../../base/model/index.js'
-import { adminPost, adminRequest, type InvitationRequest } from '../../operator/admin-api/index.js'
-import { CliError, usageError } from '../errors.js'
-import { requireContractDir } from '../options.js'
-import { formatTime, printLine, printValue } from '../terminal/output.js'
-import { type ApprovalOptions, describeSupport, waitMsOf } from './approvals.js'
-import { type Invitation, networkIdIn } from './invitation-line.js'
+import { createKeyPair } from '../../base/crypto/index.ts'
+import type { PublicKey } from '../../base/model/index.ts'
+import { adminPost, adminRequest, type InvitationRequest } from '../../operator/admin-api/index.ts'
+import { CliError, usageError } from '../errors.ts'
+import { requireContractDir } from '../options.ts'
+import { formatTime, printLine, printValue } from '../terminal/output.ts'
+import { type ApprovalOptions, describeSupport, waitMsOf } from './approvals.ts'
+import { type Invitation, networkIdIn } from './invitation-line.ts'
 
 const POLL_MS = 500
 

@@ -6,14 +6,14 @@
 import { readFile, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { DirectoryError } from '../../base/system/directory-error.js'
-import { replaceFile } from '../../base/util/durable-file.js'
-import { messageOf } from '../../base/util/thrown.js'
-import { contractPaths } from '../../config/index.js'
-import { START_ADVICE } from '../../operator/admin-api/client.js'
-import type { Condition } from '../../operator/admin-api/conditions.js'
-import { AdminError } from '../../operator/admin-api/index.js'
-import { formatTime, printable } from '../terminal/output.js'
+import { DirectoryError } from '../../base/system/directory-error.ts'
+import { replaceFile } from '../../base/util/durable-file.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import { contractPaths } from '../../config/index.ts'
+import { START_ADVICE } from '../../operator/admin-api/client.ts'
+import type { Condition } from '../../operator/admin-api/conditions.ts'
+import { AdminError } from '../../operator/admin-api/index.ts'
+import { formatTime, printable } from '../terminal/output.ts'
 
 const LENGTH_MAX = 2000
 /** A disk that has hung the node hangs the checks too. */
@@ -41,8 +41,8 @@ export async function readFailure(dir: string): Promise<string> {
 
 /** Returns the worst finding of `doctor`'s checks. Their own failure must not hide that the node is unreachable. */
 async function findCause(dir: string): Promise<Condition | undefined> {
-  const { examineWithoutLock } = await import('../../operator/diagnosis/stopped.js')
-  const { toConditions } = await import('../../operator/diagnosis/check.js')
+  const { examineWithoutLock } = await import('../../operator/diagnosis/stopped.ts')
+  const { toConditions } = await import('../../operator/diagnosis/check.ts')
   const checks = await Promise.race([examineWithoutLock(dir).catch(() => []), delay(CHECKS_MS, [], { ref: false })])
   return toConditions(checks).find(({ severity }) => severity !== 'note')
 }

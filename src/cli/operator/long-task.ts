@@ -1,10 +1,10 @@
 /** Progress lines and clean interruption by Ctrl-C for commands that may take long, such as a backup or a build. */
 
-import { CliError } from '../errors.js'
-import type { JsonOption } from '../options.js'
-import { onStopSignal } from '../signals.js'
-import { printNote } from '../terminal/output.js'
-import { TimeLeft } from '../terminal/time-left.js'
+import { CliError } from '../errors.ts'
+import type { JsonOption } from '../options.ts'
+import { onStopSignal } from '../signals.ts'
+import { printNote } from '../terminal/output.ts'
+import { TimeLeft } from '../terminal/time-left.ts'
 
 /** A running node may need hours to write a large backup or export. */
 export const LONG_TASK_TIMEOUT_MS = 24 * 3_600_000

@@ -1,11 +1,11 @@
-import { networkIdOf } from '../../base/codec/index.js'
-import type { Hash } from '../../base/model/index.js'
-import { exists } from '../../base/util/files.js'
-import { contractPaths, type NodeConfig } from '../../config/index.js'
-import { createGenesis } from '../../engine/peers/genesis.js'
-import { adminRequest } from '../../operator/admin-api/index.js'
-import { ConfigDates } from '../../storage/ledger/config-dates.js'
-import { orOffline, withLedgers, withLedgersIfAny } from './node-api.js'
+import { networkIdOf } from '../../base/codec/index.ts'
+import type { Hash } from '../../base/model/index.ts'
+import { exists } from '../../base/util/files.ts'
+import { contractPaths, type NodeConfig } from '../../config/index.ts'
+import { createGenesis } from '../../engine/peers/genesis.ts'
+import { adminRequest } from '../../operator/admin-api/index.ts'
+import { ConfigDates } from '../../storage/ledger/config-dates.ts'
+import { orOffline, withLedgers, withLedgersIfAny } from './node-api.ts'
 
 /** Returns the full network id of a running or stopped node that has ledgers. It is `bare` if they do not tell. */
 export async function readFullNetworkId(dir: string, bare: Hash): Promise<string> {
@@ -14,7 +14,7 @@ export async function readFullNetworkId(dir: string, bare: Hash): Promise<string
 }
 
 async function scanState(stateDir: string): Promise<Hash> {
-  const { EMPTY_ROOT, hashState } = await import('../../storage/state/index.js')
+  const { EMPTY_ROOT, hashState } = await import('../../storage/state/index.ts')
   if (!(await exists(stateDir))) return EMPTY_ROOT
   return (await hashState(stateDir)).root
 }

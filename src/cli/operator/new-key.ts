@@ -5,15 +5,15 @@
 
 import { lstat, realpath } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { ConsensusConfig } from '../../base/model/index.js'
-import { replaceFile } from '../../base/util/durable-file.js'
-import { isWithin } from '../../base/util/is-within.js'
-import { contractPaths, findLostHistory, type RekeyResult, readConfigValues } from '../../config/index.js'
-import { quorumOf } from '../../consensus/quorum.js'
-import { CliError } from '../errors.js'
-import { withLedgersIfAny } from './node-api.js'
+import type { ConsensusConfig } from '../../base/model/index.ts'
+import { replaceFile } from '../../base/util/durable-file.ts'
+import { isWithin } from '../../base/util/is-within.ts'
+import { contractPaths, findLostHistory, type RekeyResult, readConfigValues } from '../../config/index.ts'
+import { quorumOf } from '../../consensus/quorum.ts'
+import { CliError } from '../errors.ts'
+import { withLedgersIfAny } from './node-api.ts'
 
-export const loadRekey = () => import('../../operator/offline/rekey.js')
+export const loadRekey = () => import('../../operator/offline/rekey.ts')
 
 /** Reads the agreed config from a stopped node's ledgers. Returns null if the node has no ledgers. */
 export async function readAgreed(dir: string): Promise<ConsensusConfig | null> {

@@ -3,23 +3,23 @@
  * itself only if no node answers.
  */
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Hash } from '../../base/model/index.js'
-import { DirectoryError } from '../../base/system/directory-error.js'
-import { hasLedgers } from '../../base/system/directory-owner.js'
-import { withOpen } from '../../base/util/files.js'
-import type { openOfflineLedgers } from '../../node/index.js'
-import { AdminError, adminRequest, type LedgerRef } from '../../operator/admin-api/index.js'
-import type { LedgerView } from '../../storage/ledger/index.js'
-import { CliError } from '../errors.js'
-import { requireContractDir } from '../options.js'
-import { printNote } from '../terminal/output.js'
-import { untilSignal } from './long-task.js'
+import type { Hash } from '../../base/model/index.ts'
+import { DirectoryError } from '../../base/system/directory-error.ts'
+import { hasLedgers } from '../../base/system/directory-owner.ts'
+import { withOpen } from '../../base/util/files.ts'
+import type { openOfflineLedgers } from '../../node/index.ts'
+import { AdminError, adminRequest, type LedgerRef } from '../../operator/admin-api/index.ts'
+import type { LedgerView } from '../../storage/ledger/index.ts'
+import { CliError } from '../errors.ts'
+import { requireContractDir } from '../options.ts'
+import { printNote } from '../terminal/output.ts'
+import { untilSignal } from './long-task.ts'
 
 export type OfflineLedgers = Awaited<ReturnType<typeof openOfflineLedgers>>
 
 // These modules are loaded on demand, so that short commands start quickly.
-export const loadNode = () => import('../../node/index.js')
-export const loadBackup = () => import('../../operator/backup/index.js')
+export const loadNode = () => import('../../node/index.ts')
+export const loadBackup = () => import('../../operator/backup/index.ts')
 
 /** A start can take minutes if the node must first hash a large state. */
 const START_WAIT_MS = 300_000

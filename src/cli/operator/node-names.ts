@@ -4,8 +4,8 @@
  */
 
 import { InvalidArgumentError, Option } from 'commander'
-import type { PublicKey } from '../../base/model/index.js'
-import { messageOf } from '../../base/util/thrown.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { messageOf } from '../../base/util/thrown.ts'
 import {
   ConfigError,
   findVariables,
@@ -13,13 +13,13 @@ import {
   readNodeNames,
   variableOf,
   writeConfig
-} from '../../config/index.js'
-import { type NodeNames, nameKey, namesKey } from '../../config/names.js'
-import { WrongValue } from '../../config/specs.js'
-import { listClaims } from '../../operator/admin-api/claimed-names.js'
-import { adminRequest, type PeerRow } from '../../operator/admin-api/index.js'
-import { CliError } from '../errors.js'
-import { printNote } from '../terminal/output.js'
+} from '../../config/index.ts'
+import { type NodeNames, nameKey, namesKey } from '../../config/names.ts'
+import { WrongValue } from '../../config/specs.ts'
+import { listClaims } from '../../operator/admin-api/claimed-names.ts'
+import { adminRequest, type PeerRow } from '../../operator/admin-api/index.ts'
+import { CliError } from '../errors.ts'
+import { printNote } from '../terminal/output.ts'
 
 /** A mistake in hp.cfg must not hide a running node from its operator. */
 export async function loadNames(dir: string): Promise<NodeNames> {

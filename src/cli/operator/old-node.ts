@@ -1,5 +1,5 @@
 /** During an upgrade, a command may meet a node that still runs release 0.12. */
-import { AdminError, adminRequest } from '../../operator/admin-api/index.js'
+import { AdminError, adminRequest } from '../../operator/admin-api/index.ts'
 
 export async function runsOldRelease(dir: string): Promise<boolean> {
   return (await adminRequest(dir, '/v1/status')).version.startsWith('0.12.')

@@ -1,5 +1,5 @@
-import { describeExposure } from '../../governance/programs/exposure.js'
-import { printNote } from '../terminal/output.js'
+import { describeExposure } from '../../governance/programs/exposure.ts'
+import { printNote } from '../terminal/output.ts'
 
 export const describeKind = (isClosed: boolean): string =>
   isClosed ? 'closed: only nodes that a validator admits can join' : 'open: anybody can join, and read all its data'

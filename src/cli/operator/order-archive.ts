@@ -1,9 +1,9 @@
 /** Has a backup or an export written: by the node if it runs, and otherwise by the command. */
-import { type AdminPosts, adminPost, adminStreamFile } from '../../operator/admin-api/index.js'
-import type { ArchiveTarget } from '../../operator/backup/archive.js'
-import type { LedgerProgress } from '../../operator/backup/ledger-frames.js'
-import { LONG_TASK_TIMEOUT_MS, runLongTask, withProgress } from './long-task.js'
-import { orOffline } from './node-api.js'
+import { type AdminPosts, adminPost, adminStreamFile } from '../../operator/admin-api/index.ts'
+import type { ArchiveTarget } from '../../operator/backup/archive.ts'
+import type { LedgerProgress } from '../../operator/backup/ledger-frames.ts'
+import { LONG_TASK_TIMEOUT_MS, runLongTask, withProgress } from './long-task.ts'
+import { orOffline } from './node-api.ts'
 
 /** @param signal for a stream that must be cleaned up. Without it, a stop signal ends a streaming command at once. */
 export type WriteArchive<T> = (target: ArchiveTarget, signal?: AbortSignal) => Promise<T>

@@ -8,12 +8,12 @@
 import { constants, existsSync } from 'node:fs'
 import { access, readFile, realpath } from 'node:fs/promises'
 import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path'
-import { adviseOnNotExecutable, findInPath } from '../../base/util/executable.js'
-import { isFile, isReachable, statOrNull } from '../../base/util/files.js'
-import { shellWord } from '../../base/util/shell-word.js'
-import { isInSystem } from '../../contract/sandbox/system-paths.js'
-import { checkShebang } from '../../contract/shebang.js'
-import { CliError } from '../errors.js'
+import { adviseOnNotExecutable, findInPath } from '../../base/util/executable.ts'
+import { isFile, isReachable, statOrNull } from '../../base/util/files.ts'
+import { shellWord } from '../../base/util/shell-word.ts'
+import { isInSystem } from '../../contract/sandbox/system-paths.ts'
+import { checkShebang } from '../../contract/shebang.ts'
+import { CliError } from '../errors.ts'
 
 /** Matches a path in the new node directory, where the operator will put the program later. */
 const LATER = /^(\.\/)?(bin|state)\/./

@@ -1,15 +1,15 @@
 /** Formats the brief and the wide table of `hp-p2p peers`. */
 
-import { APPROVAL_DIGITS_MIN } from '../../base/model/node-name.js'
-import { describeSpan } from '../../base/util/duration.js'
-import { formatBytes } from '../../base/util/format.js'
-import { shellWord } from '../../base/util/shell-word.js'
-import type { NodeNames } from '../../config/names.js'
-import { listClaims } from '../../operator/admin-api/claimed-names.js'
-import type { PeerRow } from '../../operator/admin-api/index.js'
-import { formatMs, formatTime, formatYesNo, printable } from '../terminal/output.js'
-import { type Column, formatTable } from '../terminal/table.js'
-import { terminalWidth, wrapText } from '../terminal/terminal.js'
+import { APPROVAL_DIGITS_MIN } from '../../base/model/node-name.ts'
+import { describeSpan } from '../../base/util/duration.ts'
+import { formatBytes } from '../../base/util/format.ts'
+import { shellWord } from '../../base/util/shell-word.ts'
+import type { NodeNames } from '../../config/names.ts'
+import { listClaims } from '../../operator/admin-api/claimed-names.ts'
+import type { PeerRow } from '../../operator/admin-api/index.ts'
+import { formatMs, formatTime, formatYesNo, printable } from '../terminal/output.ts'
+import { type Column, formatTable } from '../terminal/table.ts'
+import { terminalWidth, wrapText } from '../terminal/terminal.ts'
 
 const WIDTH = 120
 

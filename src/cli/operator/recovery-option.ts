@@ -3,8 +3,8 @@
  * command trusts it only if the user names its hash.
  */
 import { InvalidArgumentError, Option } from 'commander'
-import type { Hash } from '../../base/model/index.js'
-import { readHex32 } from '../terminal/pasted.js'
+import type { Hash } from '../../base/model/index.ts'
+import { readHex32 } from '../terminal/pasted.ts'
 
 export interface RecoveryOption {
   recovery?: Hash[]

@@ -1,4 +1,4 @@
-import { printNote } from '../terminal/output.js'
+import { printNote } from '../terminal/output.ts'
 
 export const ONE_TIME_USERS = 'onetimeusers=true'
 

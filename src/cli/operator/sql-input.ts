@@ -1,8 +1,8 @@
 /** Reads the SQL of `hp-p2p query` as people keep it: in a file that an editor has saved, or on standard input. */
 import { fstatSync } from 'node:fs'
-import { CliError } from '../errors.js'
-import { describeFile, readNamedText, STDIO } from '../named-file.js'
-import { printNote } from '../terminal/output.js'
+import { CliError } from '../errors.ts'
+import { describeFile, readNamedText, STDIO } from '../named-file.ts'
+import { printNote } from '../terminal/output.ts'
 
 /** A script, `ssh` or a CI job may leave a pipe open that never brings anything. */
 const SILENCE_MS = 2000

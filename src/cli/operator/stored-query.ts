@@ -2,16 +2,16 @@
 
 import { symlink } from 'node:fs/promises'
 import { join } from 'node:path'
-import { inDraftFolder } from '../../base/system/drafts.js'
-import { QUERY_SECONDS, type QueryReader, type QueryRequest } from '../../operator/admin-api/query.js'
-import { parseBody, QUERY } from '../../operator/admin-api/requests.js'
-import { extractState, type StoredState, withStoppedState } from '../../operator/backup/stored-state.js'
-import { checkRequest } from '../../operator/queries.js'
-import { describeOverdue, readFromProcess } from '../../operator/query-process.js'
-import { withInputFile } from '../named-file.js'
-import { printNote } from '../terminal/output.js'
-import { inWorkFolder } from '../work-folder.js'
-import { untilSignal } from './long-task.js'
+import { inDraftFolder } from '../../base/system/drafts.ts'
+import { QUERY_SECONDS, type QueryReader, type QueryRequest } from '../../operator/admin-api/query.ts'
+import { parseBody, QUERY } from '../../operator/admin-api/requests.ts'
+import { extractState, type StoredState, withStoppedState } from '../../operator/backup/stored-state.ts'
+import { checkRequest } from '../../operator/queries.ts'
+import { describeOverdue, readFromProcess } from '../../operator/query-process.ts'
+import { withInputFile } from '../named-file.ts'
+import { printNote } from '../terminal/output.ts'
+import { inWorkFolder } from '../work-folder.ts'
+import { untilSignal } from './long-task.ts'
 
 type Work = (folder: string, signal: AbortSignal) => Promise<boolean>
 

@@ -1,7 +1,7 @@
 /** Tries the addresses of an invitation in turn, and chooses the error with which `join` ends if none works. */
 
-import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
-import { printable } from '../terminal/output.js'
+import { errorCodeOf, messageOf } from '../../base/util/thrown.ts'
+import { printable } from '../terminal/output.ts'
 
 /** A failed dial has the transport's error as its cause. A relay's answer has none. */
 const isAnswer = (error: unknown): boolean => error instanceof Error && error.cause === undefined

@@ -4,12 +4,12 @@
  */
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { findTexts } from '../../base/util/file-texts.js'
-import { tryParseJson } from '../../base/util/json.js'
-import { isJsonObject } from '../../config/index.js'
-import { NO_NETWORK } from '../../contract/sandbox/hidden.js'
-import type { Listing } from '../../governance/programs/listing.js'
-import { type ContractFile, hasBelow, type ProgramCommand } from '../../governance/programs/manifest.js'
+import { findTexts } from '../../base/util/file-texts.ts'
+import { tryParseJson } from '../../base/util/json.ts'
+import { isJsonObject } from '../../config/index.ts'
+import { NO_NETWORK } from '../../contract/sandbox/hidden.ts'
+import type { Listing } from '../../governance/programs/listing.ts'
+import { type ContractFile, hasBelow, type ProgramCommand } from '../../governance/programs/manifest.ts'
 
 /** A program may need a file of such a name, so it is not left out as a hidden one is. */
 const LIKE_SECRET =

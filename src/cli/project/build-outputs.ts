@@ -6,7 +6,7 @@
  * Most often they become the same again. If they stay different, as after a change in a library beside the project, it
  * builds once more itself. Other files in bin/ are the author's, and an edit of one needs no build.
  */
-import { findChanged, type Snapshot } from './fingerprint.js'
+import { findChanged, type Snapshot } from './fingerprint.ts'
 
 /** Another build counts as over when nothing has changed for this long, and for twice the time of our own. */
 const QUIET_MS_MIN = 1000

@@ -1,11 +1,11 @@
 /** `hp-p2p client --package`: writes the npm package without the node, for an application that only calls a contract. */
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { ifThere } from '../../base/util/files.js'
-import { tryParseJson } from '../../base/util/json.js'
-import { CliError } from '../errors.js'
-import { printNote } from '../terminal/output.js'
-import { CHANGED_CALLS, writePackage } from './libraries.js'
+import { ifThere } from '../../base/util/files.ts'
+import { tryParseJson } from '../../base/util/json.ts'
+import { CliError } from '../errors.ts'
+import { printNote } from '../terminal/output.ts'
+import { CHANGED_CALLS, writePackage } from './libraries.ts'
 
 /** The whole package has a command, and must not be overwritten either. */
 async function holdsClientPackage(folder: string): Promise<boolean> {

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Cluster } from '../devnet/cluster.js'
+import type { Cluster } from '../devnet/cluster.ts'
 
 const COMPARISON_WAIT_MS = 15_000
 const POLL_MS = 50

@@ -2,9 +2,9 @@
 
 import { readFile, stat } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
-import { type AdapterOptions, OPTION_NAMES } from '../../adapters/options.js'
-import { decodeSavedText, NOT_UTF8 } from '../../base/util/saved-text.js'
-import { errorCodeOf } from '../../base/util/thrown.js'
+import { type AdapterOptions, OPTION_NAMES } from '../../adapters/options.ts'
+import { decodeSavedText, NOT_UTF8 } from '../../base/util/saved-text.ts'
+import { errorCodeOf } from '../../base/util/thrown.ts'
 import {
   CONFIG_KEYS,
   ConfigError,
@@ -13,13 +13,13 @@ import {
   nearestWord,
   parseJsonObject,
   SETTING_KEYS
-} from '../../config/index.js'
-import { showValue, WrongValue } from '../../config/specs.js'
-import { type AdapterChoice, readAdapterOptions } from './adapters/choice.js'
-import { readDataPaths } from './adapters/data.js'
-import { readIncludedPaths } from './include.js'
-import { readPublicEvents } from './public-events.js'
-import { readVariables } from './variables.js'
+} from '../../config/index.ts'
+import { showValue, WrongValue } from '../../config/specs.ts'
+import { type AdapterChoice, readAdapterOptions } from './adapters/choice.ts'
+import { readDataPaths } from './adapters/data.ts'
+import { readIncludedPaths } from './include.ts'
+import { readPublicEvents } from './public-events.ts'
+import { readVariables } from './variables.ts'
 
 export const CONTRACT_JSON = 'contract.json'
 const FILE_BYTES_MAX = 1024 * 1024

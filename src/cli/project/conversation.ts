@@ -1,11 +1,11 @@
-import type { Message } from '../../client/frames.js'
-import { HotPocketClient, HotPocketClientError, type KeyPair } from '../../client/node.js'
-import type { Cluster } from '../devnet/cluster.js'
-import { userUrls } from '../devnet/ports.js'
-import { type Answer, answerOf, SESSION_NOTICES, UserSession } from '../user/session.js'
-import { adapterOf } from './adapters/advice.js'
-import type { Project } from './project.js'
-import { ShownEvents } from './shown-events.js'
+import type { Message } from '../../client/frames.ts'
+import { HotPocketClient, HotPocketClientError, type KeyPair } from '../../client/node.ts'
+import type { Cluster } from '../devnet/cluster.ts'
+import { userUrls } from '../devnet/ports.ts'
+import { type Answer, answerOf, SESSION_NOTICES, UserSession } from '../user/session.ts'
+import { adapterOf } from './adapters/advice.ts'
+import type { Project } from './project.ts'
+import { ShownEvents } from './shown-events.ts'
 
 const TIMEOUT_MS = 60_000
 const READ = /^\/read(?: |$)/

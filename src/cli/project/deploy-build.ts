@@ -6,11 +6,11 @@
  */
 import { realpath } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { exists, ifThere, makeDirs, removeAll } from '../../base/util/files.js'
-import { makeUniqueDir } from '../../base/util/unique-dir.js'
-import { CliError } from '../errors.js'
-import { type BuildOptions, buildProject } from './build.js'
-import { CONTRACT_JSON, readContractJson } from './contract-json.js'
+import { exists, ifThere, makeDirs, removeAll } from '../../base/util/files.ts'
+import { makeUniqueDir } from '../../base/util/unique-dir.ts'
+import { CliError } from '../errors.ts'
+import { type BuildOptions, buildProject } from './build.ts'
+import { CONTRACT_JSON, readContractJson } from './contract-json.ts'
 
 /** The real network that a program is built for. */
 export interface BuildTarget {

@@ -1,18 +1,18 @@
 /** The local network that `hp-p2p dev` keeps in a project's .devnet folder, so that the state lasts between runs. */
 
 import { join } from 'node:path'
-import { acquireNodeLock, refuseNewerFormat } from '../../base/system/directory-lock.js'
-import { listIfThere, removeAll } from '../../base/util/files.js'
-import { formatCount } from '../../base/util/format.js'
-import { messageOf } from '../../base/util/thrown.js'
-import { CONFIG_KEYS, isContractDir } from '../../config/index.js'
-import { type Contract, contractOf } from '../devnet/contract.js'
-import { type Network, openNetwork } from '../devnet/network.js'
-import { DEFAULT_NODES, findFreePorts, findTakenPort, requireFreePorts } from '../devnet/ports.js'
-import { CliError } from '../errors.js'
-import { DEV_NETWORK } from './build.js'
-import { type ExecTimeoutOption, warnOfLongBudget } from './exec-timeout.js'
-import type { Project } from './project.js'
+import { acquireNodeLock, refuseNewerFormat } from '../../base/system/directory-lock.ts'
+import { listIfThere, removeAll } from '../../base/util/files.ts'
+import { formatCount } from '../../base/util/format.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import { CONFIG_KEYS, isContractDir } from '../../config/index.ts'
+import { type Contract, contractOf } from '../devnet/contract.ts'
+import { type Network, openNetwork } from '../devnet/network.ts'
+import { DEFAULT_NODES, findFreePorts, findTakenPort, requireFreePorts } from '../devnet/ports.ts'
+import { CliError } from '../errors.ts'
+import { DEV_NETWORK } from './build.ts'
+import { type ExecTimeoutOption, warnOfLongBudget } from './exec-timeout.ts'
+import type { Project } from './project.ts'
 
 /** The manual's clients connect to a single node's default port. */
 const USUAL_BASE_PORT = CONFIG_KEYS.pubport.fallback as number

@@ -1,10 +1,10 @@
 /** The option `--exectimeout` of the commands that found a network from a project. */
 import { Option } from 'commander'
-import { CONFIG_RANGES } from '../../base/codec/limits.js'
-import { checkBudget, raiseByOption } from '../../governance/programs/budget.js'
-import type { ProgramCommand } from '../../governance/programs/manifest.js'
-import { wholeNumber } from '../options.js'
-import { printNote } from '../terminal/output.js'
+import { CONFIG_RANGES } from '../../base/codec/limits.ts'
+import { checkBudget, raiseByOption } from '../../governance/programs/budget.ts'
+import type { ProgramCommand } from '../../governance/programs/manifest.ts'
+import { wholeNumber } from '../options.ts'
+import { printNote } from '../terminal/output.ts'
 
 export interface ExecTimeoutOption {
   exectimeout?: number | undefined

@@ -6,11 +6,11 @@
 
 import { realpath } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { exists } from '../../base/util/files.js'
-import { isWithin } from '../../base/util/is-within.js'
-import { contractPaths, isContractDir } from '../../config/index.js'
-import { CliError } from '../errors.js'
-import { CONTRACT_JSON } from './contract-json.js'
+import { exists } from '../../base/util/files.ts'
+import { isWithin } from '../../base/util/is-within.ts'
+import { contractPaths, isContractDir } from '../../config/index.ts'
+import { CliError } from '../errors.ts'
+import { CONTRACT_JSON } from './contract-json.ts'
 
 /** Throws CliError for a path in a node's store of programs, and for a project in its bin/ or state/. */
 export async function refuseFetched(path: string): Promise<void> {

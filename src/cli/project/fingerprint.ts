@@ -2,8 +2,8 @@
 import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync, type Stats, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { CONTRACT_FILES_MAX } from '../../governance/programs/manifest.js'
-import { CliError } from '../errors.js'
+import { CONTRACT_FILES_MAX } from '../../governance/programs/manifest.ts'
+import { CliError } from '../errors.ts'
 
 /** This leaves room for the folders and links of the largest program. */
 const MAX_ENTRIES = 2 * CONTRACT_FILES_MAX

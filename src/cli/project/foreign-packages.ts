@@ -2,7 +2,7 @@
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { tryParseJson } from '../../base/util/json.js'
+import { tryParseJson } from '../../base/util/json.ts'
 
 const NAMES = v.optional(v.union([v.string(), v.array(v.string())]))
 const PACKAGE = v.object({ name: v.string(), os: NAMES, cpu: NAMES })

@@ -3,13 +3,13 @@
  * same settings, so these depend only on the project's files.
  */
 import { basename, join } from 'node:path'
-import { findEdition } from '../../base/compat/edition.js'
-import { BRISK_ROUNDTIME_MS, QUIET_ROUNDTIME_MS } from '../../base/model/pace.js'
-import { findTexts, listFilesBelow } from '../../base/util/file-texts.js'
-import { DEFAULT_CONTRACT_ID } from '../../config/index.js'
-import { unwrap } from './adapters/wrap.js'
-import { readContractJson } from './contract-json.js'
-import type { Program } from './prepare.js'
+import { findEdition } from '../../base/compat/edition.ts'
+import { BRISK_ROUNDTIME_MS, QUIET_ROUNDTIME_MS } from '../../base/model/pace.ts'
+import { findTexts, listFilesBelow } from '../../base/util/file-texts.ts'
+import { DEFAULT_CONTRACT_ID } from '../../config/index.ts'
+import { unwrap } from './adapters/wrap.ts'
+import { readContractJson } from './contract-json.ts'
+import type { Program } from './prepare.ts'
 
 /** A node could forge the user of an unsigned input. */
 const SIGNED_ONLY = { unsignedinputs: 'off' }

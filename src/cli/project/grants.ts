@@ -4,8 +4,8 @@
  * into that node's hp.cfg. Only the author's local networks grant everything.
  */
 import { type Command, InvalidArgumentError } from 'commander'
-import { shellWord } from '../../base/util/shell-word.js'
-import { messageOf } from '../../base/util/thrown.js'
+import { shellWord } from '../../base/util/shell-word.ts'
+import { messageOf } from '../../base/util/thrown.ts'
 import {
   DEFAULT_GRANTS,
   findUnmetNeeds,
@@ -15,12 +15,12 @@ import {
   NEED_KEYS,
   NETWORK_ENDS_READS,
   parseSettings
-} from '../../config/index.js'
-import type { ProgramCommand } from '../../governance/programs/manifest.js'
-import { CliError } from '../errors.js'
-import { collect } from '../options.js'
-import { printable, printNote } from '../terminal/output.js'
-import { refuseHiddenBinary } from './adapters/wrap.js'
+} from '../../config/index.ts'
+import type { ProgramCommand } from '../../governance/programs/manifest.ts'
+import { CliError } from '../errors.ts'
+import { collect } from '../options.ts'
+import { printable, printNote } from '../terminal/output.ts'
+import { refuseHiddenBinary } from './adapters/wrap.ts'
 
 export interface GrantOptions {
   grant?: string[]

@@ -4,10 +4,10 @@
  */
 import { readdir } from 'node:fs/promises'
 import { join, posix } from 'node:path'
-import { ifThere, statOrNull } from '../../base/util/files.js'
-import { showValue, WrongValue } from '../../config/specs.js'
-import { isIncludable } from '../../governance/programs/left-out.js'
-import { CliError } from '../errors.js'
+import { ifThere, statOrNull } from '../../base/util/files.ts'
+import { showValue, WrongValue } from '../../config/specs.ts'
+import { isIncludable } from '../../governance/programs/left-out.ts'
+import { CliError } from '../errors.ts'
 
 const INCLUDED_MAX = 64
 

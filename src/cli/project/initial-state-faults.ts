@@ -4,11 +4,11 @@
  */
 import { isUtf8 } from 'node:buffer'
 import { open, readFile, stat } from 'node:fs/promises'
-import { readRange, withOpen } from '../../base/util/files.js'
-import { isJson } from '../../base/util/json.js'
-import { messageOf } from '../../base/util/thrown.js'
-import type { Listing } from '../../governance/programs/listing.js'
-import { type InitialState, placeOf } from './initial-state.js'
+import { readRange, withOpen } from '../../base/util/files.ts'
+import { isJson } from '../../base/util/json.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import type { Listing } from '../../governance/programs/listing.ts'
+import { type InitialState, placeOf } from './initial-state.ts'
 
 const KEY_FILES = 'state/kv/'
 const SQLITE_HEAD = 'SQLite format 3\0'

@@ -4,10 +4,10 @@
  */
 import { cp, readdir, readlink } from 'node:fs/promises'
 import { join } from 'node:path'
-import { takeOverCopy } from '../../base/util/files.js'
-import { findOmission } from '../../governance/programs/left-out.js'
-import { checkLinkTarget } from '../../storage/state/index.js'
-import { CliError } from '../errors.js'
+import { takeOverCopy } from '../../base/util/files.ts'
+import { findOmission } from '../../governance/programs/left-out.ts'
+import { checkLinkTarget } from '../../storage/state/index.ts'
+import { CliError } from '../errors.ts'
 
 export interface InitialState {
   folder: string

@@ -1,10 +1,10 @@
 /** The files of this package that projects hold as copies. A copy needs no registry, and is the same on every node. */
 import { readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { isOldLibrary } from '../../base/compat/old-libraries.js'
-import { makeDurable, replaceFile } from '../../base/util/durable-file.js'
-import { exists, makeDirs } from '../../base/util/files.js'
-import { PACKAGE_DIR } from '../../base/util/package.js'
+import { isOldLibrary } from '../../base/compat/old-libraries.ts'
+import { makeDurable, replaceFile } from '../../base/util/durable-file.ts'
+import { exists, makeDirs } from '../../base/util/files.ts'
+import { PACKAGE_DIR } from '../../base/util/package.ts'
 
 /** Each file's text, by its place in the project. */
 export type ProjectFiles = Map<string, string>

@@ -1,12 +1,12 @@
 /** Some lists of contract.json reach the nodes as files of the program, with one entry on each line. */
 import { writeFile } from 'node:fs/promises'
 import { join, posix } from 'node:path'
-import { makeDirs } from '../../base/util/files.js'
-import { describeFile } from '../../governance/programs/files.js'
-import { INCLUDED_FILE } from '../../governance/programs/left-out.js'
-import type { Listing } from '../../governance/programs/listing.js'
-import { PUBLIC_EVENTS_FILE } from '../../governance/programs/public-events.js'
-import { mergeListings } from './adapters/wrap.js'
+import { makeDirs } from '../../base/util/files.ts'
+import { describeFile } from '../../governance/programs/files.ts'
+import { INCLUDED_FILE } from '../../governance/programs/left-out.ts'
+import type { Listing } from '../../governance/programs/listing.ts'
+import { PUBLIC_EVENTS_FILE } from '../../governance/programs/public-events.ts'
+import { mergeListings } from './adapters/wrap.ts'
 
 interface Lists {
   /** The hidden entries that a node may hand out. */

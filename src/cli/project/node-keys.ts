@@ -1,20 +1,20 @@
 /** Keeps secret keys, backups and ledger exports out of a program and an initial state, which every peer can fetch. */
 import { lstatSync } from 'node:fs'
-import { SEED_DATA } from '../../adapters/data.js'
-import { isWithin } from '../../base/util/is-within.js'
-import { tryParseJson } from '../../base/util/json.js'
-import { forEachFile, readPart } from '../../governance/programs/files.js'
-import type { ContractManifest } from '../../governance/programs/manifest.js'
+import { SEED_DATA } from '../../adapters/data.ts'
+import { isWithin } from '../../base/util/is-within.ts'
+import { tryParseJson } from '../../base/util/json.ts'
+import { forEachFile, readPart } from '../../governance/programs/files.ts'
+import type { ContractManifest } from '../../governance/programs/manifest.ts'
 import {
   findSecretKey,
   findSecretKeys,
   HOLDS_INTEGRATIONS,
   HOLDS_NODE_KEY,
   isNodeKey
-} from '../../governance/programs/secret-keys.js'
-import { beginsLikeArchive } from '../../operator/backup/archive.js'
-import { readEncryptionMark } from '../../operator/backup/encryption.js'
-import { CliError } from '../errors.js'
+} from '../../governance/programs/secret-keys.ts'
+import { beginsLikeArchive } from '../../operator/backup/archive.ts'
+import { readEncryptionMark } from '../../operator/backup/encryption.ts'
+import { CliError } from '../errors.ts'
 
 /** Enough for an archive's first line, also behind the header of gzip. */
 const HEAD_BYTES = 1024

@@ -1,5 +1,5 @@
-import type { Cluster } from '../devnet/cluster.js'
-import { CliError } from '../errors.js'
+import type { Cluster } from '../devnet/cluster.ts'
+import { CliError } from '../errors.ts'
 
 /**
  * Fails `dev --once` if the contract's `onLedger` hook threw an error in the last ledger, or if a job has failed. No

@@ -4,9 +4,9 @@ import { readFile, realpath, stat } from 'node:fs/promises'
 import { createServer, type IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
-import { mediaTypeOf, namesOf } from '../../users/http/pages.js'
-import { parseTarget } from '../../users/http/target.js'
-import { HOST } from '../devnet/ports.js'
+import { mediaTypeOf, namesOf } from '../../users/http/pages.ts'
+import { parseTarget } from '../../users/http/target.ts'
+import { HOST } from '../devnet/ports.ts'
 
 /** Other host names are refused, as a defence against DNS rebinding. */
 const OWN_HOST = /^(127\.0\.0\.1|localhost)(:\d+)?$/i

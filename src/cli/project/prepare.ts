@@ -10,51 +10,51 @@
 
 import { readdir, realpath, stat } from 'node:fs/promises'
 import { basename, dirname, join, relative, resolve } from 'node:path'
-import { findCoveredData } from '../../adapters/local.js'
-import { type AdapterName, checkSessions, describeIdleOptions } from '../../adapters/options.js'
-import { checkLibraries } from '../../base/compat/old-libraries.js'
-import { exists, ifThere, isFile, makeDirs, statOrNull } from '../../base/util/files.js'
-import { listSome } from '../../base/util/format.js'
-import { isWithin } from '../../base/util/is-within.js'
-import { messageOf } from '../../base/util/thrown.js'
-import { toSettings } from '../../config/index.js'
-import { copyFiles, holds } from '../../governance/programs/files.js'
-import { emptyFolder } from '../../governance/programs/folders.js'
-import { hasSecretName, isIncludable } from '../../governance/programs/left-out.js'
-import { type Listing, listProgram } from '../../governance/programs/listing.js'
+import { findCoveredData } from '../../adapters/local.ts'
+import { type AdapterName, checkSessions, describeIdleOptions } from '../../adapters/options.ts'
+import { checkLibraries } from '../../base/compat/old-libraries.ts'
+import { exists, ifThere, isFile, makeDirs, statOrNull } from '../../base/util/files.ts'
+import { listSome } from '../../base/util/format.ts'
+import { isWithin } from '../../base/util/is-within.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import { toSettings } from '../../config/index.ts'
+import { copyFiles, holds } from '../../governance/programs/files.ts'
+import { emptyFolder } from '../../governance/programs/folders.ts'
+import { hasSecretName, isIncludable } from '../../governance/programs/left-out.ts'
+import { type Listing, listProgram } from '../../governance/programs/listing.ts'
 import {
   type ContractManifest,
   decodeManifest,
   encodeManifest,
   type ProgramCommand
-} from '../../governance/programs/manifest.js'
-import { CliError } from '../errors.js'
-import { ONE_TIME_USERS } from '../operator/signed-only.js'
-import { printNote } from '../terminal/output.js'
-import { adviseOnSpeed } from './adapters/advice.js'
-import { withBytecode } from './adapters/bytecode.js'
-import { isAdapter } from './adapters/choice.js'
-import { markFolders, withEmptyFolders } from './adapters/data.js'
-import { findLoneProgram } from './adapters/lone-program.js'
-import { adviseOnFolder, adviseOnNeighbours } from './adapters/own-folder.js'
-import { type Adapter, mergeListings, unwrap, wrap } from './adapters/wrap.js'
+} from '../../governance/programs/manifest.ts'
+import { CliError } from '../errors.ts'
+import { ONE_TIME_USERS } from '../operator/signed-only.ts'
+import { printNote } from '../terminal/output.ts'
+import { adviseOnSpeed } from './adapters/advice.ts'
+import { withBytecode } from './adapters/bytecode.ts'
+import { isAdapter } from './adapters/choice.ts'
+import { markFolders, withEmptyFolders } from './adapters/data.ts'
+import { findLoneProgram } from './adapters/lone-program.ts'
+import { adviseOnFolder, adviseOnNeighbours } from './adapters/own-folder.ts'
+import { type Adapter, mergeListings, unwrap, wrap } from './adapters/wrap.ts'
 import {
   adviseOnBareName,
   adviseOnLibrary,
   findLikeSecrets,
   findPackagesBehind,
   findRequirementsBehind
-} from './advice.js'
-import { buildProject, EXAMPLES, MissingToolError } from './build.js'
-import { CONTRACT_JSON, type ContractJson, nameOfFile, readContractJson } from './contract-json.js'
-import { type BuildTarget, buildForNetwork, refuseDevelopmentBuild } from './deploy-build.js'
-import { refuseFetched } from './fetched.js'
-import { findIncluded } from './include.js'
-import { type InitialState, listInitialState, placeOf, writeInitialState } from './initial-state.js'
-import { findInitialStateFaults, holdsStoreLibrary } from './initial-state-faults.js'
-import { withListFiles } from './list-files.js'
-import { listStrayConfigs, refuseArchives, refuseSecretKeys } from './node-keys.js'
-import { adviseOnOldPage, withPage } from './public-folder.js'
+} from './advice.ts'
+import { buildProject, EXAMPLES, MissingToolError } from './build.ts'
+import { CONTRACT_JSON, type ContractJson, nameOfFile, readContractJson } from './contract-json.ts'
+import { type BuildTarget, buildForNetwork, refuseDevelopmentBuild } from './deploy-build.ts'
+import { refuseFetched } from './fetched.ts'
+import { findIncluded } from './include.ts'
+import { type InitialState, listInitialState, placeOf, writeInitialState } from './initial-state.ts'
+import { findInitialStateFaults, holdsStoreLibrary } from './initial-state-faults.ts'
+import { withListFiles } from './list-files.ts'
+import { listStrayConfigs, refuseArchives, refuseSecretKeys } from './node-keys.ts'
+import { adviseOnOldPage, withPage } from './public-folder.ts'
 import {
   applyOptions,
   type CommandOptions,
@@ -63,8 +63,8 @@ import {
   checkStaysInProgram,
   commandForFile,
   isInState
-} from './start-command.js'
-import { refuseOwnVariables } from './variables.js'
+} from './start-command.ts'
+import { refuseOwnVariables } from './variables.ts'
 
 const LEFT_OUT_SHOWN = 8
 const NO_COMMAND: ProgramCommand = { binary: '', args: [] }

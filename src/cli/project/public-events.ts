@@ -1,7 +1,7 @@
 /** The key `publicevents` of contract.json, which becomes a file of the program. */
-import { isPublicPattern } from '../../base/codec/events/topics.js'
-import { showValue, WrongValue } from '../../config/specs.js'
-import { PUBLIC_TOPICS_MAX } from '../../governance/programs/public-events.js'
+import { isPublicPattern } from '../../base/codec/events/topics.ts'
+import { showValue, WrongValue } from '../../config/specs.ts'
+import { PUBLIC_TOPICS_MAX } from '../../governance/programs/public-events.ts'
 
 /** @throws WrongValue */
 export function readPublicEvents(value: unknown): string[] {

@@ -1,11 +1,11 @@
 /** Makes a project's public/ folder part of its program, so that every node serves it as the application's web page. */
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { statOrNull } from '../../base/util/files.js'
-import type { Listing } from '../../governance/programs/listing.js'
-import { byPath, linkEntry } from '../../governance/programs/manifest.js'
-import { PAGE_FOLDER } from '../../governance/programs/page.js'
-import { CliError } from '../errors.js'
+import { statOrNull } from '../../base/util/files.ts'
+import type { Listing } from '../../governance/programs/listing.ts'
+import { byPath, linkEntry } from '../../governance/programs/manifest.ts'
+import { PAGE_FOLDER } from '../../governance/programs/page.ts'
+import { CliError } from '../errors.ts'
 
 /** The folder of a project that nodes serve as its web page. */
 export const PUBLIC = 'public'

@@ -1,9 +1,9 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { parseCursor } from '../../base/codec/events/cursor.js'
-import type { HotPocketClient, Subscription } from '../../client/node.js'
-import { printable } from '../terminal/output.js'
-import type { Answer } from '../user/session.js'
-import { formatEvent } from '../user/subscribe.js'
+import { parseCursor } from '../../base/codec/events/cursor.ts'
+import type { HotPocketClient, Subscription } from '../../client/node.ts'
+import { printable } from '../terminal/output.ts'
+import type { Answer } from '../user/session.ts'
+import { formatEvent } from '../user/subscribe.ts'
 
 const FLUSH = { tries: 100, pauseMs: 50 }
 

@@ -1,5 +1,5 @@
 import { basename } from 'node:path'
-import { Fingerprint, findChanged, type Snapshot } from './fingerprint.js'
+import { Fingerprint, findChanged, type Snapshot } from './fingerprint.ts'
 
 /** These folders hold a build's results and dependencies, or the page. */
 const NOT_SOURCES = ['bin', 'client', 'node_modules', 'public', 'target']

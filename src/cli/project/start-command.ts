@@ -4,14 +4,14 @@
  */
 import { stat } from 'node:fs/promises'
 import { basename, dirname, isAbsolute, join, normalize, relative, resolve } from 'node:path'
-import { isFile } from '../../base/util/files.js'
-import { checkShebang } from '../../contract/shebang.js'
-import { isIncludable, isLeftOut, isPipScriptFolder } from '../../governance/programs/left-out.js'
-import type { Listing } from '../../governance/programs/listing.js'
-import type { ContractFile, ProgramCommand } from '../../governance/programs/manifest.js'
-import { CliError } from '../errors.js'
-import { ONE_TIME_USERS } from '../operator/signed-only.js'
-import { type AdapterChoice, isAdapter, splitWords } from './adapters/choice.js'
+import { isFile } from '../../base/util/files.ts'
+import { checkShebang } from '../../contract/shebang.ts'
+import { isIncludable, isLeftOut, isPipScriptFolder } from '../../governance/programs/left-out.ts'
+import type { Listing } from '../../governance/programs/listing.ts'
+import type { ContractFile, ProgramCommand } from '../../governance/programs/manifest.ts'
+import { CliError } from '../errors.ts'
+import { ONE_TIME_USERS } from '../operator/signed-only.ts'
+import { type AdapterChoice, isAdapter, splitWords } from './adapters/choice.ts'
 
 /** The options that change a program's command. */
 export interface CommandOptions {

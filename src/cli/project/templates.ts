@@ -1,9 +1,9 @@
 /** The project templates of `hp-p2p init`: one for each language, and a web application. Their files are in templates/. */
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { PACKAGE_DIR } from '../../base/util/package.js'
-import { CliError } from '../errors.js'
-import { type LibraryName, type ProjectFiles, renderLibraries, VENDORED } from './libraries.js'
+import { PACKAGE_DIR } from '../../base/util/package.ts'
+import { CliError } from '../errors.ts'
+import { type LibraryName, type ProjectFiles, renderLibraries, VENDORED } from './libraries.ts'
 
 export interface Template {
   /** The programs that build and run the contract. `needs` describes them to the user. */

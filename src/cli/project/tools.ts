@@ -2,7 +2,7 @@
 
 import { spawnSync } from 'node:child_process'
 import { basename } from 'node:path'
-import { findInPath } from '../../base/util/executable.js'
+import { findInPath } from '../../base/util/executable.ts'
 
 /** All of these know `--version`. Other tools, such as go and sh, may fail on it although they work. */
 const APPLE_TOOLS = ['cc', 'c++', 'clang', 'clang++', 'gcc', 'g++', 'make', 'git', 'python3']

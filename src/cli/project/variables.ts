@@ -1,7 +1,7 @@
 /** Reads `env` of contract.json. Our own variables win on a node, so naming one is an error here. */
-import { isJsonObject, nameOfVariable, variablesKey } from '../../config/index.js'
-import { showValue, WrongValue } from '../../config/specs.js'
-import { CliError } from '../errors.js'
+import { isJsonObject, nameOfVariable, variablesKey } from '../../config/index.ts'
+import { showValue, WrongValue } from '../../config/specs.ts'
+import { CliError } from '../errors.ts'
 
 const OF_NODE = /^(HP_.*|PATH|HOME|PWD|TZ|LANG|LC_CTYPE|PYTHON(HASHSEED|DONTWRITEBYTECODE))$/
 const OF_ADAPTERS = /^(LD_PRELOAD|PYTHONPATH|UV_THREADPOOL_SIZE|XDG_CACHE_HOME|npm_config_cache|WASI_SEED)$/

@@ -1,15 +1,15 @@
 /** The loop of `hp-p2p dev` that polls a project for edits, and deploys each to the local network. */
 import { setTimeout as delay } from 'node:timers/promises'
-import { restAfter } from '../../base/util/pause.js'
-import { messageOf } from '../../base/util/thrown.js'
-import { isNeed } from '../../config/index.js'
-import { adminRequest } from '../../operator/admin-api/index.js'
-import type { ConfirmOptions } from '../deploy/confirm-defaults.js'
-import type { Cluster } from '../devnet/cluster.js'
-import { printable, printableLines } from '../terminal/output.js'
-import { installProgram, UndoneError } from './install.js'
-import type { MergedOutput } from './merged-output.js'
-import type { Project } from './project.js'
+import { restAfter } from '../../base/util/pause.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import { isNeed } from '../../config/index.ts'
+import { adminRequest } from '../../operator/admin-api/index.ts'
+import type { ConfirmOptions } from '../deploy/confirm-defaults.ts'
+import type { Cluster } from '../devnet/cluster.ts'
+import { printable, printableLines } from '../terminal/output.ts'
+import { installProgram, UndoneError } from './install.ts'
+import type { MergedOutput } from './merged-output.ts'
+import type { Project } from './project.ts'
 
 /** The pause is this many times as long as a poll of the files, so that a large project does not occupy a core. */
 const REST = { factor: 5, leastMs: 300 }

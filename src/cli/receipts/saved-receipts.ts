@@ -1,5 +1,5 @@
 /** Finds the receipts in the file that `hp-p2p verify` or the auditor's page is given. It verifies nothing. */
-import { tryParseJson } from '../../base/util/json.js'
+import { tryParseJson } from '../../base/util/json.ts'
 
 /** The largest request and the largest answer fit, in base64. */
 export const FILE_BYTES_MAX = 192 * 1024 * 1024

@@ -1,11 +1,11 @@
 /** The part of `hp-p2p verify` that checks a node's evidence of equivocation. */
-import { EVIDENCE_FORMAT, verifyEvidence } from '../../base/codec/equivocation.js'
-import { CodecError } from '../../base/codec/index.js'
-import { bareIdOf } from '../../base/model/network-id.js'
-import { CliError } from '../errors.js'
-import { readNamedText } from '../named-file.js'
-import { formatFields, printLine, printValue } from '../terminal/output.js'
-import { FILE_BYTES_MAX, findReceipts } from './saved-receipts.js'
+import { EVIDENCE_FORMAT, verifyEvidence } from '../../base/codec/equivocation.ts'
+import { CodecError } from '../../base/codec/index.ts'
+import { bareIdOf } from '../../base/model/network-id.ts'
+import { CliError } from '../errors.ts'
+import { readNamedText } from '../named-file.ts'
+import { formatFields, printLine, printValue } from '../terminal/output.ts'
+import { FILE_BYTES_MAX, findReceipts } from './saved-receipts.ts'
 
 const CAVEAT =
   'This proves neither intent, nor that the key is a validator. An honest node can sign twice after a restore, a recovery or the loss of its journal.'

@@ -1,10 +1,10 @@
 /** What the operator's own settings of Caddy mean for a new site: how Caddy takes it up, and which ports it needs. */
 import * as v from 'valibot'
-import { tryPort } from '../../config/index.js'
-import { CliError } from '../errors.js'
-import type { Step } from './plan.js'
-import { runTool } from './tools.js'
-import { showUnit } from './units.js'
+import { tryPort } from '../../config/index.ts'
+import { CliError } from '../errors.ts'
+import type { Step } from './plan.ts'
+import { runTool } from './tools.ts'
+import { showUnit } from './units.ts'
 
 export const CADDYFILE = '/etc/caddy/Caddyfile'
 export const OTHER_PROXY =

@@ -5,12 +5,12 @@
 import { appendFile, readFile, rm, truncate } from 'node:fs/promises'
 import { isIP } from 'node:net'
 import { domainToASCII } from 'node:url'
-import { ifThere, makeDirs } from '../../base/util/files.js'
-import { PROXIED_HOST } from '../../base/util/own-service.js'
-import { messageOf } from '../../base/util/thrown.js'
-import type { NodeConfig } from '../../config/index.js'
-import { SERVICE_HEADER } from '../../users/http/misdirected.js'
-import { CliError, usageError } from '../errors.js'
+import { ifThere, makeDirs } from '../../base/util/files.ts'
+import { PROXIED_HOST } from '../../base/util/own-service.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import type { NodeConfig } from '../../config/index.ts'
+import { SERVICE_HEADER } from '../../users/http/misdirected.ts'
+import { CliError, usageError } from '../errors.ts'
 import {
   adaptCaddyfile,
   CADDYFILE,
@@ -19,11 +19,11 @@ import {
   OTHER_PROXY,
   planReload,
   requireWebPorts
-} from './caddy-server.js'
-import { examineFile, readOwnFile, writeOwnFile } from './own-files.js'
-import type { Service } from './places.js'
-import type { Step } from './plan.js'
-import { runTool } from './tools.js'
+} from './caddy-server.ts'
+import { examineFile, readOwnFile, writeOwnFile } from './own-files.ts'
+import type { Service } from './places.ts'
+import type { Step } from './plan.ts'
+import { runTool } from './tools.ts'
 
 const SITES = '/etc/caddy/hp-p2p'
 /** A pattern may match nothing, so the line can stay after the last site is gone. */

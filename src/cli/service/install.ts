@@ -7,11 +7,11 @@
  */
 import { chmod, chown, lstat, realpath, stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
-import { asUser, type User } from '../../base/system/credentials.js'
-import { findNodeProcess, refuseNewerFormat } from '../../base/system/directory-lock.js'
-import { withWalk } from '../../base/system/path-walk.js'
-import { exists, ifThere, listIfThere, makeDirs } from '../../base/util/files.js'
-import { PROXIED_HOST } from '../../base/util/own-service.js'
+import { asUser, type User } from '../../base/system/credentials.ts'
+import { findNodeProcess, refuseNewerFormat } from '../../base/system/directory-lock.ts'
+import { withWalk } from '../../base/system/path-walk.ts'
+import { exists, ifThere, listIfThere, makeDirs } from '../../base/util/files.ts'
+import { PROXIED_HOST } from '../../base/util/own-service.ts'
 import {
   checkPorts,
   contractPaths,
@@ -20,12 +20,12 @@ import {
   readConfigValues,
   variableOf,
   writeConfig
-} from '../../config/index.js'
-import { runDoctor } from '../commands/doctor.js'
-import { askBeforeStop, refuseLossOfKey } from '../commands/stop.js'
-import { CliError } from '../errors.js'
-import { findNodeOwner } from '../sudo/owners.js'
-import { printLine } from '../terminal/output.js'
+} from '../../config/index.ts'
+import { runDoctor } from '../commands/doctor.ts'
+import { askBeforeStop, refuseLossOfKey } from '../commands/stop.ts'
+import { CliError } from '../errors.ts'
+import { findNodeOwner } from '../sudo/owners.ts'
+import { printLine } from '../terminal/output.ts'
 import {
   type BackupFlags,
   type BackupSettings,
@@ -33,22 +33,22 @@ import {
   planFirstBackup,
   readBackupFlags,
   requireRemote
-} from './backups.js'
-import { findDomain, planSite, readDomain, sitePathOf } from './caddy.js'
-import { isHalfMoved, moveNode, readPublicKey } from './move.js'
-import { ACCOUNT, NODES, type Service, serviceOf } from './places.js'
-import { carryOut, type PlanOptions, runSteps, type Step } from './plan.js'
+} from './backups.ts'
+import { findDomain, planSite, readDomain, sitePathOf } from './caddy.ts'
+import { isHalfMoved, moveNode, readPublicKey } from './move.ts'
+import { ACCOUNT, NODES, type Service, serviceOf } from './places.ts'
+import { carryOut, type PlanOptions, runSteps, type Step } from './plan.ts'
 import {
   requireMovable,
   requirePackages,
   requireSettingsInFile,
   requireUnprivilegedPorts,
   requireVisiblePaths
-} from './requirements.js'
-import { planSearchPath } from './search-path.js'
-import { refuseSharedPorts } from './shared-ports.js'
-import { accountOf, findAccount, findOwner, type OwnedFolder, runTool } from './tools.js'
-import { enableUnits, planUnits, showUnit, startNode } from './units.js'
+} from './requirements.ts'
+import { planSearchPath } from './search-path.ts'
+import { refuseSharedPorts } from './shared-ports.ts'
+import { accountOf, findAccount, findOwner, type OwnedFolder, runTool } from './tools.ts'
+import { enableUnits, planUnits, showUnit, startNode } from './units.ts'
 
 export interface InstallOptions extends PlanOptions, BackupFlags {
   domain?: string

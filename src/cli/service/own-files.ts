@@ -4,9 +4,9 @@
  */
 import { createHash } from 'node:crypto'
 import { lstat, readFile } from 'node:fs/promises'
-import { replaceFile } from '../../base/util/durable-file.js'
-import { ifThere } from '../../base/util/files.js'
-import { CliError } from '../errors.js'
+import { replaceFile } from '../../base/util/durable-file.ts'
+import { ifThere } from '../../base/util/files.ts'
+import { CliError } from '../errors.ts'
 
 /** Later releases must recognise this line, so its words cannot change. */
 const withHeader = (text: string): string =>

@@ -2,9 +2,9 @@
 
 import { readdirSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
-import { isAbsence } from '../../base/util/files.js'
-import { isWithin } from '../../base/util/is-within.js'
-import { usageError } from '../errors.js'
+import { isAbsence } from '../../base/util/files.ts'
+import { isWithin } from '../../base/util/is-within.ts'
+import { usageError } from '../errors.ts'
 
 export const ACCOUNT = 'hp-p2p'
 export const NODES = '/var/lib/hp-p2p'

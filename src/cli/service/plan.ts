@@ -1,9 +1,9 @@
 /** A change of the machine as a list of steps. `--dry-run` prints the same list that a real run carries out. */
 import { open } from 'node:fs/promises'
-import { tryLock } from '../../base/system/file-lock.js'
-import { exists, withOpen } from '../../base/util/files.js'
-import { CliError } from '../errors.js'
-import { printable, printLine } from '../terminal/output.js'
+import { tryLock } from '../../base/system/file-lock.ts'
+import { exists, withOpen } from '../../base/util/files.ts'
+import { CliError } from '../errors.ts'
+import { printable, printLine } from '../terminal/output.ts'
 
 export interface Step {
   says: string

@@ -2,15 +2,15 @@
 
 import { lstat, readFile, realpath } from 'node:fs/promises'
 import { dirname, isAbsolute, join } from 'node:path'
-import { requireSpare } from '../../base/system/disk-reserve.js'
-import { findInPath } from '../../base/util/executable.js'
-import { ifThere } from '../../base/util/files.js'
-import { isWithin } from '../../base/util/is-within.js'
-import { shellWord } from '../../base/util/shell-word.js'
-import { contractPaths, listPorts, type NodeConfig, readNotedVariables } from '../../config/index.js'
-import { CliError } from '../errors.js'
-import { isHidden, NODES, type Service } from './places.js'
-import { runTool } from './tools.js'
+import { requireSpare } from '../../base/system/disk-reserve.ts'
+import { findInPath } from '../../base/util/executable.ts'
+import { ifThere } from '../../base/util/files.ts'
+import { isWithin } from '../../base/util/is-within.ts'
+import { shellWord } from '../../base/util/shell-word.ts'
+import { contractPaths, listPorts, type NodeConfig, readNotedVariables } from '../../config/index.ts'
+import { CliError } from '../errors.ts'
+import { isHidden, NODES, type Service } from './places.ts'
+import { runTool } from './tools.ts'
 
 const INSTALLERS = ['apt-get install', 'dnf install', 'zypper install', 'pacman -S']
 

@@ -1,12 +1,12 @@
 /** Compares a node's ports with those of the machine's other services, which need not be running now. */
 
-import { asUser } from '../../base/system/credentials.js'
-import { messageOf } from '../../base/util/thrown.js'
-import { listPorts, loadConfig, type NodeConfig } from '../../config/index.js'
-import { CliError } from '../errors.js'
-import { printable, printNote } from '../terminal/output.js'
-import { listServiceDirs, NODES, type Service } from './places.js'
-import { findOwner } from './tools.js'
+import { asUser } from '../../base/system/credentials.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import { listPorts, loadConfig, type NodeConfig } from '../../config/index.ts'
+import { CliError } from '../errors.ts'
+import { printable, printNote } from '../terminal/output.ts'
+import { listServiceDirs, NODES, type Service } from './places.ts'
+import { findOwner } from './tools.ts'
 
 const overlaps = (host: string, other: string): boolean =>
   host === other || [host, other].includes('::') || ([host, other].includes('0.0.0.0') && !(host + other).includes(':'))

@@ -1,12 +1,12 @@
 /** The line of `doctor` that says whether a service's domain leads to its node. */
 
-import { messageOf } from '../../base/util/thrown.js'
-import { loadConfig } from '../../config/index.js'
-import type { DoctorCheck } from '../../operator/admin-api/index.js'
-import { check, raise } from '../../operator/diagnosis/check.js'
-import { formatSite, type Listener, sitePathOf } from './caddy.js'
-import { examineFile } from './own-files.js'
-import { isServiceDir, type Service, serviceOf } from './places.js'
+import { messageOf } from '../../base/util/thrown.ts'
+import { loadConfig } from '../../config/index.ts'
+import type { DoctorCheck } from '../../operator/admin-api/index.ts'
+import { check, raise } from '../../operator/diagnosis/check.ts'
+import { formatSite, type Listener, sitePathOf } from './caddy.ts'
+import { examineFile } from './own-files.ts'
+import { isServiceDir, type Service, serviceOf } from './places.ts'
 
 const findUpstream = (site: string): string | undefined => /reverse_proxy (\S+)/.exec(site)?.[1]
 

@@ -3,9 +3,9 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { stat } from 'node:fs/promises'
 import { pipeline } from 'node:stream/promises'
-import { asUser, becomeUser, ROOT, type User } from '../../base/system/credentials.js'
-import { nullOn } from '../../base/util/thrown.js'
-import { CliError } from '../errors.js'
+import { asUser, becomeUser, ROOT, type User } from '../../base/system/credentials.ts'
+import { nullOn } from '../../base/util/thrown.ts'
+import { CliError } from '../errors.ts'
 
 /** The PATH that systemd gives a service. */
 export const SYSTEM_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'

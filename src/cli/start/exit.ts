@@ -1,4 +1,4 @@
-import { exitAtOnce } from '../../base/system/exit.js'
+import { exitAtOnce } from '../../base/system/exit.ts'
 
 /**
  * Exits right after running the `exit` listeners. Node.js would wait for its thread pool, where a name lookup or an

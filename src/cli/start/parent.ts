@@ -1,5 +1,5 @@
 /** Ties a node's life to the process that has started it with an IPC channel, as `devnet` and `dev` do. */
-import { exitNow } from './exit.js'
+import { exitNow } from './exit.ts'
 
 /** The parent adds this to the environment. The channel alone will not do: a daemon's launcher closes it at once. */
 export const ENDS_WITH_PARENT = { HP_ENDS_WITH_PARENT: '1' }

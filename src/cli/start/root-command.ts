@@ -1,13 +1,13 @@
 /** The settings that all commands inherit, and the wording of the usage errors that commander detects. */
 
 import type { Command } from 'commander'
-import { VERSION } from '../../base/util/package.js'
-import { DEFAULT_DIR_HELP, DefaultDirCommand } from '../default-dir.js'
-import { closeOutputFile } from '../private-output.js'
-import { printable } from '../terminal/output.js'
-import { hideSecrets } from '../terminal/pasted.js'
+import { VERSION } from '../../base/util/package.ts'
+import { DEFAULT_DIR_HELP, DefaultDirCommand } from '../default-dir.ts'
+import { closeOutputFile } from '../private-output.ts'
+import { printable } from '../terminal/output.ts'
+import { hideSecrets } from '../terminal/pasted.ts'
 
-const leaveRoot = async (command: Command) => (await import('../sudo/leave-root.js')).leaveRoot(command)
+const leaveRoot = async (command: Command) => (await import('../sudo/leave-root.ts')).leaveRoot(command)
 
 /** `hp-p2p` without its commands, which inherit these settings. */
 export function createRootCommand(): Command {

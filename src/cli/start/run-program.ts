@@ -6,15 +6,15 @@
 import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
 import { CommanderError } from 'commander'
-import { DirectoryError } from '../../base/system/directory-error.js'
-import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
-import { ConfigError, takeVariables, useVariables } from '../../config/index.js'
-import { AdminError } from '../../operator/admin-api/index.js'
-import { explainNoRoom, findFullPlace, pathOf } from '../../storage/state/snapshot/disk-space.js'
-import { CliError, EXIT } from '../errors.js'
-import { hideSecrets, INVITATION_PREFIX } from '../terminal/pasted.js'
-import { createProgram } from './program.js'
-import { oneLine, reportMistakes } from './root-command.js'
+import { DirectoryError } from '../../base/system/directory-error.ts'
+import { errorCodeOf, messageOf } from '../../base/util/thrown.ts'
+import { ConfigError, takeVariables, useVariables } from '../../config/index.ts'
+import { AdminError } from '../../operator/admin-api/index.ts'
+import { explainNoRoom, findFullPlace, pathOf } from '../../storage/state/snapshot/disk-space.ts'
+import { CliError, EXIT } from '../errors.ts'
+import { hideSecrets, INVITATION_PREFIX } from '../terminal/pasted.ts'
+import { createProgram } from './program.ts'
+import { oneLine, reportMistakes } from './root-command.ts'
 
 /** Prints a failure on stderr, one line for each mistake, and returns the exit code. */
 function report(error: unknown, argv: string[]): number {
@@ -51,7 +51,7 @@ const WITHOUT_VARIABLES = ['dev', 'devnet', 'service']
 
 /** The container image links the program under this name too, which has other commands. */
 const CONTAINER_NAME = 'hp-container'
-const loadContainerProgram = async () => (await import('../container/program.js')).createContainerProgram()
+const loadContainerProgram = async () => (await import('../container/program.ts')).createContainerProgram()
 
 /** Runs one command line and gives its exit code; never throws. */
 export async function runProgram(argv: string[], name = 'hp-p2p'): Promise<number> {

@@ -2,14 +2,14 @@
 import { accessSync, constants, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { asUser, becomeUser, currentUser } from '../../base/system/credentials.js'
-import { PACKAGE_DIR } from '../../base/util/package.js'
-import { messageOf } from '../../base/util/thrown.js'
-import { makeUniqueDirSync } from '../../base/util/unique-dir.js'
-import { CliError, EXIT } from '../errors.js'
-import type { Account } from '../service/tools.js'
-import { printable, printNote } from '../terminal/output.js'
-import { isSudo } from './owners.js'
+import { asUser, becomeUser, currentUser } from '../../base/system/credentials.ts'
+import { PACKAGE_DIR } from '../../base/util/package.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import { makeUniqueDirSync } from '../../base/util/unique-dir.ts'
+import { CliError, EXIT } from '../errors.ts'
+import type { Account } from '../service/tools.ts'
+import { printable, printNote } from '../terminal/output.ts'
+import { isSudo } from './owners.ts'
 
 /** These name folders of root's. With pam_tmpdir, even the temporary one is such a folder. */
 const FOLDERS = /^(TMPDIR|TMP|TEMP|XDG_\w+_HOME|XDG_RUNTIME_DIR|npm_config_cache)$/

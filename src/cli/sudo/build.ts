@@ -1,15 +1,15 @@
 /** Under root, a program is read and built as its owner, who need not be the owner of the node that gets it. */
 import { constants } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { asUser, currentUser, hasLeftRoot, ROOT } from '../../base/system/credentials.js'
-import { withWalk } from '../../base/system/path-walk.js'
-import { makeUniqueDir } from '../../base/util/unique-dir.js'
-import { copyFiles } from '../../governance/programs/files.js'
-import type { Program } from '../project/prepare.js'
-import { type Account, accountOf, copyBetweenUsers } from '../service/tools.js'
-import { inWorkFolder } from '../work-folder.js'
-import { asAccount, mayAccess, mustStayRoot } from './become.js'
-import { findProgramOwner, findStandIn, type Ownership, warnOfStranger } from './owners.js'
+import { asUser, currentUser, hasLeftRoot, ROOT } from '../../base/system/credentials.ts'
+import { withWalk } from '../../base/system/path-walk.ts'
+import { makeUniqueDir } from '../../base/util/unique-dir.ts'
+import { copyFiles } from '../../governance/programs/files.ts'
+import type { Program } from '../project/prepare.ts'
+import { type Account, accountOf, copyBetweenUsers } from '../service/tools.ts'
+import { inWorkFolder } from '../work-folder.ts'
+import { asAccount, mayAccess, mustStayRoot } from './become.ts'
+import { findProgramOwner, findStandIn, type Ownership, warnOfStranger } from './owners.ts'
 
 /** Returns null if the command acts as that owner already, or was not started by root. */
 async function findOtherOwner(

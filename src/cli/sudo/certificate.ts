@@ -10,10 +10,10 @@
 import { spawn } from 'node:child_process'
 import { constants } from 'node:fs'
 import { resolve } from 'node:path'
-import { asUser, ROOT } from '../../base/system/credentials.js'
-import { setTlsFallback } from '../../base/util/tls-files.js'
-import { readSetting } from '../../config/index.js'
-import { mayAccess } from './become.js'
+import { asUser, ROOT } from '../../base/system/credentials.ts'
+import { setTlsFallback } from '../../base/util/tls-files.ts'
+import { readSetting } from '../../config/index.ts'
+import { mayAccess } from './become.ts'
 
 const READER = `
 const fs = require('node:fs')

@@ -8,19 +8,19 @@
 import { constants, existsSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import type { Command } from 'commander'
-import { currentUser, giveUpRoot, hasLeftRoot } from '../../base/system/credentials.js'
-import { setOwners } from '../../base/system/directory-owner.js'
-import { PathWalk, withWalk } from '../../base/system/path-walk.js'
-import { listPorts, loadConfig, ownVariables } from '../../config/index.js'
-import { dirsOf, replaceDir } from '../default-dir.js'
-import { CliError } from '../errors.js'
-import { explainNoNode, markAsNoNode } from '../options.js'
-import { DEV_NETWORK, EXAMPLES } from '../project/build.js'
-import { listServiceDirs } from '../service/places.js'
-import { accountOf } from '../service/tools.js'
-import { pathOf } from '../start/help-layout.js'
-import { become, mayAccess, mustStayRoot } from './become.js'
-import { lendCertificate } from './certificate.js'
+import { currentUser, giveUpRoot, hasLeftRoot } from '../../base/system/credentials.ts'
+import { setOwners } from '../../base/system/directory-owner.ts'
+import { PathWalk, withWalk } from '../../base/system/path-walk.ts'
+import { listPorts, loadConfig, ownVariables } from '../../config/index.ts'
+import { dirsOf, replaceDir } from '../default-dir.ts'
+import { CliError } from '../errors.ts'
+import { explainNoNode, markAsNoNode } from '../options.ts'
+import { DEV_NETWORK, EXAMPLES } from '../project/build.ts'
+import { listServiceDirs } from '../service/places.ts'
+import { accountOf } from '../service/tools.ts'
+import { pathOf } from '../start/help-layout.ts'
+import { become, mayAccess, mustStayRoot } from './become.ts'
+import { lendCertificate } from './certificate.ts'
 import {
   findNodeOwner,
   findPlaceOwner,
@@ -33,7 +33,7 @@ import {
   nameUser,
   type Ownership,
   warnOfStranger
-} from './owners.js'
+} from './owners.ts'
 
 type Rule = (command: Command) => Promise<void>
 

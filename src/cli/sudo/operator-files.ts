@@ -5,15 +5,15 @@
 import { constants } from 'node:fs'
 import { access, type FileHandle, lstat, open, realpath, stat } from 'node:fs/promises'
 import { basename, dirname, resolve } from 'node:path'
-import { asUser, currentUser, hasLeftRoot, ROOT, type User } from '../../base/system/credentials.js'
-import { withWalk } from '../../base/system/path-walk.js'
-import { ifThere } from '../../base/util/files.js'
-import type { Send } from '../../base/util/send.js'
-import { errorCodeOf } from '../../base/util/thrown.js'
-import { CliError } from '../errors.js'
-import { untilSignal } from '../operator/long-task.js'
-import { isHidden, isServiceDir } from '../service/places.js'
-import { findCaller, isFixed, refuseForeignLinks } from './owners.js'
+import { asUser, currentUser, hasLeftRoot, ROOT, type User } from '../../base/system/credentials.ts'
+import { withWalk } from '../../base/system/path-walk.ts'
+import { ifThere } from '../../base/util/files.ts'
+import type { Send } from '../../base/util/send.ts'
+import { errorCodeOf } from '../../base/util/thrown.ts'
+import { CliError } from '../errors.ts'
+import { untilSignal } from '../operator/long-task.ts'
+import { isHidden, isServiceDir } from '../service/places.ts'
+import { findCaller, isFixed, refuseForeignLinks } from './owners.ts'
 
 function openAsRoot(path: string): Promise<FileHandle> {
   return withWalk(async (walk) => {
@@ -72,7 +72,7 @@ export async function writeForCaller<T>(
   { nodeDir, nodeOwner }: { nodeDir: string; nodeOwner: User },
   fill: (send: Send) => Promise<T>
 ): Promise<T & { path: string; bytes: number }> {
-  const { writeNewFile } = await import('../../operator/backup/new-file.js')
+  const { writeNewFile } = await import('../../operator/backup/new-file.ts')
   return await writeNewFile(target, { nodeDir, owner: findCaller() }, (send) => asUser(nodeOwner, () => fill(send)))
 }
 

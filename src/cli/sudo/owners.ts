@@ -9,12 +9,12 @@
  * - Whatever is reached through /var/lib/hp-p2p is the service's account's, whoever owns the files.
  */
 import { resolve } from 'node:path'
-import { type Entry, isSticky, MANY_USERS, type PathWalk, type Way, writersOf } from '../../base/system/path-walk.js'
-import { isWithin } from '../../base/util/is-within.js'
-import { shellWord } from '../../base/util/shell-word.js'
-import { CliError } from '../errors.js'
-import { NODES } from '../service/places.js'
-import { printable, printNote } from '../terminal/output.js'
+import { type Entry, isSticky, MANY_USERS, type PathWalk, type Way, writersOf } from '../../base/system/path-walk.ts'
+import { isWithin } from '../../base/util/is-within.ts'
+import { shellWord } from '../../base/util/shell-word.ts'
+import { CliError } from '../errors.ts'
+import { NODES } from '../service/places.ts'
+import { printable, printNote } from '../terminal/output.ts'
 
 export interface Ownership {
   uid: number

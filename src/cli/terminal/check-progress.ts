@@ -2,9 +2,9 @@
  * Shows the progress of `check` on standard error. A terminal gets one line that is rewritten. A pipe, such as the log of
  * a CI job, gets a line for each activity, and another whenever one lasts.
  */
-import { formatCount } from '../../base/util/format.js'
-import { Progress } from '../debug/check/progress.js'
-import { printable } from './output.js'
+import { formatCount } from '../../base/util/format.ts'
+import { Progress } from '../debug/check/progress.ts'
+import { printable } from './output.ts'
 
 const TERMINAL_MS = 250
 const PIPE_MS = 15_000

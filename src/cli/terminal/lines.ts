@@ -4,12 +4,12 @@
  */
 import { isUtf8 } from 'node:buffer'
 import { createInterface } from 'node:readline'
-import { messageOf } from '../../base/util/thrown.js'
-import type { HotPocketClient } from '../../client/node.js'
-import { CliError, EXIT, lostOutput } from '../errors.js'
-import { type Answer, type Signing, UserSession } from '../user/session.js'
-import { printable, printableLines } from './output.js'
-import { queueModeChanges } from './output-queue.js'
+import { messageOf } from '../../base/util/thrown.ts'
+import type { HotPocketClient } from '../../client/node.ts'
+import { CliError, EXIT, lostOutput } from '../errors.ts'
+import { type Answer, type Signing, UserSession } from '../user/session.ts'
+import { printable, printableLines } from './output.ts'
+import { queueModeChanges } from './output-queue.ts'
 
 /** The longest line that is read from a pipe. No node accepts a longer input. */
 const MAX_LINE_BYTES = 64 * 1024 * 1024

@@ -5,13 +5,13 @@
 import { existsSync, fstatSync, statSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { type DestinationStream, type Level, type Logger, multistream, pino } from 'pino'
-import { LOG_FILES, type LogEntry, parseLogLine } from '../../base/logs/index.js'
-import { pidPath } from '../../base/system/directory-lock.js'
-import { printableJson } from '../../base/util/printable-json.js'
-import { contractPaths, LOG_LEVELS, type LogLevel, type NodeConfig } from '../../config/index.js'
-import { LogFile } from '../../contract/log-files.js'
-import { printable } from './output.js'
-import { queueOf } from './output-queue.js'
+import { LOG_FILES, type LogEntry, parseLogLine } from '../../base/logs/index.ts'
+import { pidPath } from '../../base/system/directory-lock.ts'
+import { printableJson } from '../../base/util/printable-json.ts'
+import { contractPaths, LOG_LEVELS, type LogLevel, type NodeConfig } from '../../config/index.ts'
+import { LogFile } from '../../contract/log-files.ts'
+import { printable } from './output.ts'
+import { queueOf } from './output-queue.ts'
 
 export const LOG_FORMATS = ['auto', 'text', 'json'] as const
 export type LogFormat = (typeof LOG_FORMATS)[number]

@@ -12,8 +12,8 @@ import { fstatSync, write } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { ReadStream } from 'node:tty'
 import { promisify } from 'node:util'
-import { backoffAfter } from '../../base/util/pause.js'
-import { errorCodeOf } from '../../base/util/thrown.js'
+import { backoffAfter } from '../../base/util/pause.ts'
+import { errorCodeOf } from '../../base/util/thrown.ts'
 
 const UNREAD_MAX_BYTES = 4 * 1024 * 1024
 /** PIPE_BUF on Linux. Writes up to this size do not mix with those of other processes on the same pipe. */

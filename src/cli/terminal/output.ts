@@ -2,9 +2,9 @@
  * Printing and formatting for all commands. Results go to stdout and notes to stderr. Text from peers, users or
  * contracts must pass through `printable`, so that it cannot send control sequences to the terminal.
  */
-import { printableJson } from '../../base/util/printable-json.js'
-import { toJsonLine } from '../../sdk/node/exact-json.js'
-import { terminalWidth, wrapText } from './terminal.js'
+import { printableJson } from '../../base/util/printable-json.ts'
+import { toJsonLine } from '../../sdk/node/exact-json.ts'
+import { terminalWidth, wrapText } from './terminal.ts'
 
 /** All but the tab. Besides line breaks, the ranges hold those that make a terminal show a line in another order. */
 const CONTROLS = /(?!\t)[\p{Cc}\u2028-\u202e\u2066-\u2069]/gu

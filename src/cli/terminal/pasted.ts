@@ -1,5 +1,5 @@
 /** Reads keys and ids that people paste, and hides pasted secrets in error messages. Browsers load this file too. */
-import { parseNetworkId } from '../../base/model/network-id.js'
+import { parseNetworkId } from '../../base/model/network-id.ts'
 
 export const INVITATION_PREFIX = 'hpinvite1_'
 

@@ -1,6 +1,6 @@
 /** Lets the first digits of a key or hash stand for it, wherever the node knows the candidates. */
-import { APPROVAL_DIGITS_MIN } from '../../base/model/node-name.js'
-import { usageError } from '../errors.js'
+import { APPROVAL_DIGITS_MIN } from '../../base/model/node-name.ts'
+import { usageError } from '../errors.ts'
 
 const DIGITS_MIN = 6
 

@@ -3,8 +3,8 @@
  * pipe gets every column as plain text.
  */
 import Table from 'cli-table3'
-import { printable } from './output.js'
-import { terminalWidth, wrapText } from './terminal.js'
+import { printable } from './output.ts'
+import { terminalWidth, wrapText } from './terminal.ts'
 
 export interface Column<T> {
   title: string

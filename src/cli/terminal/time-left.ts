@@ -1,4 +1,4 @@
-import { describeSpan } from '../../base/util/duration.js'
+import { describeSpan } from '../../base/util/duration.ts'
 
 /** The first seconds of any work say little about its pace. */
 const WARM_UP_MS = 3000

@@ -1,7 +1,7 @@
 /** What `hp-p2p client` says beside an answer that may be false or out of date. Notes go to stderr. */
-import { describeSpan } from '../../base/util/duration.js'
-import type { CutOff } from '../../client/node.js'
-import { printNote } from '../terminal/output.js'
+import { describeSpan } from '../../base/util/duration.ts'
+import type { CutOff } from '../../client/node.ts'
+import { printNote } from '../terminal/output.ts'
 
 export interface TrustFlags {
   network?: string

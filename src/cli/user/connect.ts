@@ -3,7 +3,7 @@
  * An `hpport` speaks that of HotPocket 0.6, so a bridge translates (signing-bridge.ts).
  */
 
-import { createKeyPair, type KeyPair } from '../../base/crypto/index.js'
+import { createKeyPair, type KeyPair } from '../../base/crypto/index.ts'
 import {
   type ClientOptions,
   HotPocketClient,
@@ -11,8 +11,8 @@ import {
   type QuorumOptions,
   type WebSocketLike,
   wsOpener
-} from '../../client/node.js'
-import type { SigningBridge } from './signing-bridge.js'
+} from '../../client/node.ts'
+import type { SigningBridge } from './signing-bridge.ts'
 
 /** Connects to a `pubport` or to an `hpport`. On an `hpport`, the client's inputs are signed. */
 export function connectUser(urls: string | string[], options: ClientOptions = {}): Promise<HotPocketClient> {
@@ -49,7 +49,7 @@ class EitherSocket implements WebSocketLike {
       socket.onmessage = (event) => this.onmessage?.(event)
       // The prototype's challenge is a text message, and HotPocket's is binary.
       if (typeof first.data === 'string') return this.onmessage?.(first)
-      const { SigningBridge } = await import('./signing-bridge.js')
+      const { SigningBridge } = await import('./signing-bridge.ts')
       const bridge = new SigningBridge(socket, keyPair, (data) => this.onmessage?.({ data }))
       this.#bridge = bridge
       socket.onmessage = ({ data }: { data: ArrayBuffer }) => bridge.fromNode(Buffer.from(data))

@@ -1,10 +1,10 @@
 /** The two ways to tell a command who the user is: a key file, or the recovery phrase that a browser has shown. */
 
 import { Option } from 'commander'
-import { parseKeyFile } from '../../client/key-file.js'
-import type { KeyPair } from '../../client/keys.js'
-import { fromRecoveryPhrase } from '../../client/recovery-phrase.js'
-import { readNamedText, STDIO } from '../named-file.js'
+import { parseKeyFile } from '../../client/key-file.ts'
+import type { KeyPair } from '../../client/keys.ts'
+import { fromRecoveryPhrase } from '../../client/recovery-phrase.ts'
+import { readNamedText, STDIO } from '../named-file.ts'
 
 export interface UserOptions {
   key?: string

@@ -6,14 +6,14 @@
  * has a library. See protocols/messages.md.
  */
 import { randomBytes } from 'node:crypto'
-import { decodeText, encodeFrame, FORM_CALL, type Frame, isSameBytes } from '../../base/codec/frames.js'
-import { tryParseJson } from '../../base/util/json.js'
-import { toAbortSignal } from '../../base/util/light-signal.js'
-import { pause } from '../../base/util/pause.js'
-import type { CallLine } from '../../client/calls/line.js'
-import { type Ending, withDeadline } from '../../client/waiting.js'
-import { CliError } from '../errors.js'
-import type { Verdict } from './verdicts.js'
+import { decodeText, encodeFrame, FORM_CALL, type Frame, isSameBytes } from '../../base/codec/frames.ts'
+import { tryParseJson } from '../../base/util/json.ts'
+import { toAbortSignal } from '../../base/util/light-signal.ts'
+import { pause } from '../../base/util/pause.ts'
+import type { CallLine } from '../../client/calls/line.ts'
+import { type Ending, withDeadline } from '../../client/waiting.ts'
+import { CliError } from '../errors.ts'
+import type { Verdict } from './verdicts.ts'
 
 const RETRY_MS = 250
 const NULL = Buffer.from('null')

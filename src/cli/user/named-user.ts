@@ -1,12 +1,12 @@
 /** Reads the value of `check --user`. A check signs nothing, so it needs only the user's public key. */
 
-import type { PublicKey } from '../../base/model/index.js'
-import { statOrNull } from '../../base/util/files.js'
-import { readKeyFile } from '../../client/key-file.js'
-import { keyPairOf } from '../../sdk/testing/keys.js'
-import { usageError } from '../errors.js'
-import { printable, printNote } from '../terminal/output.js'
-import { readHex32 } from '../terminal/pasted.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { statOrNull } from '../../base/util/files.ts'
+import { readKeyFile } from '../../client/key-file.ts'
+import { keyPairOf } from '../../sdk/testing/keys.ts'
+import { usageError } from '../errors.ts'
+import { printable, printNote } from '../terminal/output.ts'
+import { readHex32 } from '../terminal/pasted.ts'
 
 /** A name has the key that the test harness gives it. */
 export async function resolveUser(text: string): Promise<PublicKey> {

@@ -1,9 +1,9 @@
 import { type FileHandle, open, realpath, rename, stat } from 'node:fs/promises'
-import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
-import type { Receipt } from '../../client/node.js'
-import { CliError } from '../errors.js'
-import { STDIO } from '../named-file.js'
-import { formatJson, printLine, printNote } from '../terminal/output.js'
+import { errorCodeOf, messageOf } from '../../base/util/thrown.ts'
+import type { Receipt } from '../../client/node.ts'
+import { CliError } from '../errors.ts'
+import { STDIO } from '../named-file.ts'
+import { formatJson, printLine, printNote } from '../terminal/output.ts'
 
 /**
  * The file of `client --receipt`, with one receipt in each line. A receipt proves a request's answer to third parties.

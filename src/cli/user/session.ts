@@ -4,22 +4,22 @@
  * failed.
  */
 
-import { decodeText, type Frame, isFrame, NO_ID, splitFrames, tryDecodeText } from '../../base/codec/frames.js'
-import { inputIdOf } from '../../base/codec/input-id.js'
-import { Changes, Emitter } from '../../base/util/collections/index.js'
-import { formatCount } from '../../base/util/format.js'
-import { TokenBucket } from '../../base/util/rates/token-bucket.js'
-import { messageOf } from '../../base/util/thrown.js'
-import { LINES } from '../../client/calls/line.js'
-import { encodeMessage } from '../../client/frames.js'
-import type { Message } from '../../client/index.js'
-import type { ClientEvents, HotPocketClient, HotPocketClientError, Notice, Output } from '../../client/node.js'
-import { NOT_TAKEN, RawOutputs } from '../../client/signed/raw-inputs.js'
-import { Terms } from '../../client/signed/terms.js'
-import { isWellFormed, toJson } from '../../sdk/node/exact-json.js'
-import { CliError, EXIT, ScriptFailure } from '../errors.js'
-import { askForm, type LineAnswer, LineAnswers } from './line-answers.js'
-import { exitCodeOf, type Verdict } from './verdicts.js'
+import { decodeText, type Frame, isFrame, NO_ID, splitFrames, tryDecodeText } from '../../base/codec/frames.ts'
+import { inputIdOf } from '../../base/codec/input-id.ts'
+import { Changes, Emitter } from '../../base/util/collections/index.ts'
+import { formatCount } from '../../base/util/format.ts'
+import { TokenBucket } from '../../base/util/rates/token-bucket.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import { LINES } from '../../client/calls/line.ts'
+import { encodeMessage } from '../../client/frames.ts'
+import type { Message } from '../../client/index.ts'
+import type { ClientEvents, HotPocketClient, HotPocketClientError, Notice, Output } from '../../client/node.ts'
+import { NOT_TAKEN, RawOutputs } from '../../client/signed/raw-inputs.ts'
+import { Terms } from '../../client/signed/terms.ts'
+import { isWellFormed, toJson } from '../../sdk/node/exact-json.ts'
+import { CliError, EXIT, ScriptFailure } from '../errors.ts'
+import { askForm, type LineAnswer, LineAnswers } from './line-answers.ts'
+import { exitCodeOf, type Verdict } from './verdicts.ts'
 
 /** The notices that a session's client must request. */
 export const SESSION_NOTICES = ['inputs_settled', 'input_rate', 'standstill', 'jobs_running']

@@ -1,11 +1,11 @@
 /** `hp-p2p client --subscribe` prints the events that a contract emits, optionally after the answer to one read. */
 
-import { BAD_CURSOR, parseCursor } from '../../base/codec/events/cursor.js'
-import { checkPatterns } from '../../base/codec/events/topics.js'
-import type { ContractEvent, HotPocketClient, SubscribeOptions } from '../../client/node.js'
-import { usageError } from '../errors.js'
-import { formatJson, printable, printLine, printNote } from '../terminal/output.js'
-import { noteUnproven, type TrustFlags, unprovenMark } from './caveats.js'
+import { BAD_CURSOR, parseCursor } from '../../base/codec/events/cursor.ts'
+import { checkPatterns } from '../../base/codec/events/topics.ts'
+import type { ContractEvent, HotPocketClient, SubscribeOptions } from '../../client/node.ts'
+import { usageError } from '../errors.ts'
+import { formatJson, printable, printLine, printNote } from '../terminal/output.ts'
+import { noteUnproven, type TrustFlags, unprovenMark } from './caveats.ts'
 
 export interface SubscribeFlags extends TrustFlags {
   subscribe?: string[]

@@ -7,11 +7,11 @@ import { type FileHandle, open, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
-import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
-import { makeUniqueDir } from '../../base/util/unique-dir.js'
-import { decodeTicket } from '../../client/signed/ticket.js'
-import { CliError, EXIT, usageError } from '../errors.js'
-import { describeFile, readNamedText, STDIO } from '../named-file.js'
+import { errorCodeOf, messageOf } from '../../base/util/thrown.ts'
+import { makeUniqueDir } from '../../base/util/unique-dir.ts'
+import { decodeTicket } from '../../client/signed/ticket.ts'
+import { CliError, EXIT, usageError } from '../errors.ts'
+import { describeFile, readNamedText, STDIO } from '../named-file.ts'
 
 /** A longer ticket goes into a file, because nobody could copy it. */
 const SHOWN_LENGTH = 2000

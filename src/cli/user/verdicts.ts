@@ -3,8 +3,8 @@
  *
  * Invariant: after code 1, a script can run the same command again, and no request succeeds twice.
  */
-import type { ClientErrorCode, HotPocketClientError } from '../../client/errors.js'
-import { EXIT } from '../errors.js'
+import type { ClientErrorCode, HotPocketClientError } from '../../client/errors.ts'
+import { EXIT } from '../errors.ts'
 
 /** What became of a request. It is in doubt if it has run or may still run, and there is no answer to show. */
 export type Verdict = 'done' | 'refused' | 'inDoubt'

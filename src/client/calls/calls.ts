@@ -4,12 +4,12 @@
  * outputs, and with an id that matches them up. See protocols/users.md, "Calls".
  */
 
-import { decodeText } from '../../base/codec/frames.js'
-import { type JsonBounds, tryParseJson } from '../../base/util/json.js'
-import type { HotPocketClientError } from '../errors.js'
-import type { Notice } from '../messages.js'
-import { SentBytes } from '../sent-bytes.js'
-import { OPEN, type WebSocketLike } from '../web-socket.js'
+import { decodeText } from '../../base/codec/frames.ts'
+import { type JsonBounds, tryParseJson } from '../../base/util/json.ts'
+import type { HotPocketClientError } from '../errors.ts'
+import type { Notice } from '../messages.ts'
+import { SentBytes } from '../sent-bytes.ts'
+import { OPEN, type WebSocketLike } from '../web-socket.ts'
 
 export const CALL_TAG_BYTES = 16
 const HEAD_BYTES = CALL_TAG_BYTES + 4

@@ -3,12 +3,12 @@
  * handle: it holds the `Calls` of the current connection, and notifies its listeners when a new connection is ready or
  * the client has ended.
  */
-import { type Duty, NodeConditions } from '../conditions.js'
-import type { HotPocketClientError } from '../errors.js'
-import { Seen } from '../seen.js'
-import { Transfers } from '../transfers.js'
-import { type CallOptions, type Ending, withDeadline } from '../waiting.js'
-import type { Calls } from './calls.js'
+import { type Duty, NodeConditions } from '../conditions.ts'
+import type { HotPocketClientError } from '../errors.ts'
+import { Seen } from '../seen.ts'
+import { Transfers } from '../transfers.ts'
+import { type CallOptions, type Ending, withDeadline } from '../waiting.ts'
+import type { Calls } from './calls.ts'
 
 /** A part of the client whose work outlives connections. */
 export interface LineListener {

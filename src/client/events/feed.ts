@@ -3,16 +3,16 @@
  * last cursor, and drops duplicate events. If a node reports a gap, lags or falls silent, the feed tries the other
  * nodes before it passes the problem on.
  */
-import { type Cursor, isBefore, parseCursor } from '../../base/codec/events/cursor.js'
-import type { Age } from '../age.js'
-import type { Calls, Refusal } from '../calls/calls.js'
-import type { CallLine } from '../calls/line.js'
-import { type ClientErrorCode, HotPocketClientError } from '../errors.js'
-import { encodeMessage } from '../frames.js'
-import { Search, SHORT_STAY_MS } from '../search.js'
-import type { Confirmer } from '../verified/confirmer.js'
-import { followVerified } from '../verified/events.js'
-import { decodeMessages, type StreamMessage, SUBSCRIBE_CALL } from './messages.js'
+import { type Cursor, isBefore, parseCursor } from '../../base/codec/events/cursor.ts'
+import type { Age } from '../age.ts'
+import type { Calls, Refusal } from '../calls/calls.ts'
+import type { CallLine } from '../calls/line.ts'
+import { type ClientErrorCode, HotPocketClientError } from '../errors.ts'
+import { encodeMessage } from '../frames.ts'
+import { Search, SHORT_STAY_MS } from '../search.ts'
+import type { Confirmer } from '../verified/confirmer.ts'
+import { followVerified } from '../verified/events.ts'
+import { decodeMessages, type StreamMessage, SUBSCRIBE_CALL } from './messages.ts'
 
 /** A node sends a heartbeat every 15 seconds. Browsers hide pings, and would otherwise need minutes to notice a frozen node. */
 const SILENCE_MS = 45_000

@@ -1,10 +1,10 @@
 /** Decodes and validates the JSON lines that a node sends to a subscriber. See protocols/events.md. */
 
-import { parseCursor } from '../../base/codec/events/cursor.js'
-import { decodeText } from '../../base/codec/frames.js'
-import { fitsJsonBounds, type JsonBounds } from '../../base/util/json.js'
-import { orElse } from '../../base/util/thrown.js'
-import { parseExact } from '../../sdk/node/exact-json.js'
+import { parseCursor } from '../../base/codec/events/cursor.ts'
+import { decodeText } from '../../base/codec/frames.ts'
+import { fitsJsonBounds, type JsonBounds } from '../../base/util/json.ts'
+import { orElse } from '../../base/util/thrown.ts'
+import { parseExact } from '../../sdk/node/exact-json.ts'
 
 export const SUBSCRIBE_CALL = 2
 

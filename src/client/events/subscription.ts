@@ -2,13 +2,13 @@
  * The async iterator that `client.subscribe` gives to an application. It buffers the messages of its `Feed`, pauses the
  * feed while the application falls behind, and runs the callbacks in order with the events.
  */
-import { BAD_CURSOR, parseCursor } from '../../base/codec/events/cursor.js'
-import { checkPatterns } from '../../base/codec/events/topics.js'
-import { HotPocketClientError } from '../errors.js'
-import { encodeMessage, type Message } from '../frames.js'
-import type { CallOptions, Ending } from '../waiting.js'
-import { Feed, type FeedHost } from './feed.js'
-import type { ContractEvent, Gap, StreamMessage } from './messages.js'
+import { BAD_CURSOR, parseCursor } from '../../base/codec/events/cursor.ts'
+import { checkPatterns } from '../../base/codec/events/topics.ts'
+import { HotPocketClientError } from '../errors.ts'
+import { encodeMessage, type Message } from '../frames.ts'
+import type { CallOptions, Ending } from '../waiting.ts'
+import { Feed, type FeedHost } from './feed.ts'
+import type { ContractEvent, Gap, StreamMessage } from './messages.ts'
 
 /** With this much unread, the client stops taking events until the application has caught up. */
 const UNREAD_BYTES_MAX = 4 * 1024 * 1024

@@ -1,6 +1,6 @@
-import { checkPatterns } from '../../base/codec/events/topics.js'
-import { Feed, type FeedHost, type FeedOptions } from './feed.js'
-import { type SubscribeOptions, Subscription } from './subscription.js'
+import { checkPatterns } from '../../base/codec/events/topics.ts'
+import { Feed, type FeedHost, type FeedOptions } from './feed.ts'
+import { type SubscribeOptions, Subscription } from './subscription.ts'
 
 export type OpenFeed = Pick<Feed, 'reopen' | 'end'>
 

@@ -3,12 +3,12 @@
  * verified at an untrusted node, and so the download is too. All parts must name the same version of the file.
  */
 import { bytesToHex, concatBytes, randomBytes } from '@noble/hashes/utils.js'
-import { answerOfRead, decodeText, encodeText } from '../../base/codec/frames.js'
-import { tryParseJson } from '../../base/util/json.js'
-import { ReconnectBackoff } from '../backoff.js'
-import { HotPocketClientError } from '../errors.js'
-import { decodeAnswer } from '../frames.js'
-import type { ReadOptions } from '../reading.js'
+import { answerOfRead, decodeText, encodeText } from '../../base/codec/frames.ts'
+import { tryParseJson } from '../../base/util/json.ts'
+import { ReconnectBackoff } from '../backoff.ts'
+import { HotPocketClientError } from '../errors.ts'
+import { decodeAnswer } from '../frames.ts'
+import type { ReadOptions } from '../reading.ts'
 
 /** The options of `download`. `timeoutMs` applies to each part. */
 export interface DownloadOptions extends ReadOptions {

@@ -3,14 +3,14 @@
  * one read as the user until it expires, for example in an `img` element. See protocols/http.md, "Reads".
  */
 import { bytesToHex, concatBytes, hexToBytes } from '@noble/hashes/utils.js'
-import type { Calls } from '../calls/calls.js'
-import type { CallLine } from '../calls/line.js'
-import { HotPocketClientError } from '../errors.js'
-import { copyMessage, encodeMessage, type Message } from '../frames.js'
-import type { KeyPair, KeyTools } from '../keys.js'
-import type { BatchMaker } from '../signed/batch.js'
-import { cannotSign, Terms } from '../signed/terms.js'
-import { type CallOptions, withDeadline } from '../waiting.js'
+import type { Calls } from '../calls/calls.ts'
+import type { CallLine } from '../calls/line.ts'
+import { HotPocketClientError } from '../errors.ts'
+import { copyMessage, encodeMessage, type Message } from '../frames.ts'
+import type { KeyPair, KeyTools } from '../keys.ts'
+import type { BatchMaker } from '../signed/batch.ts'
+import { cannotSign, Terms } from '../signed/terms.ts'
+import { type CallOptions, withDeadline } from '../waiting.ts'
 
 /** The options of `link`. */
 export interface LinkOptions extends CallOptions {

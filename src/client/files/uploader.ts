@@ -14,14 +14,14 @@ import {
   NOT_TEXT,
   SEAL_MARK_BYTES,
   UPLOAD
-} from '../../base/codec/upload-steps.js'
-import { backoffAfter } from '../../base/util/pause.js'
-import type { CallLine } from '../calls/line.js'
-import { HotPocketClientError, isUncertain } from '../errors.js'
-import { copyMessage, type Message } from '../frames.js'
-import type { RequestOptions } from '../signed/request.js'
-import { Terms } from '../signed/terms.js'
-import { Waiters, withDeadline } from '../waiting.js'
+} from '../../base/codec/upload-steps.ts'
+import { backoffAfter } from '../../base/util/pause.ts'
+import type { CallLine } from '../calls/line.ts'
+import { HotPocketClientError, isUncertain } from '../errors.ts'
+import { copyMessage, type Message } from '../frames.ts'
+import type { RequestOptions } from '../signed/request.ts'
+import { Terms } from '../signed/terms.ts'
+import { Waiters, withDeadline } from '../waiting.ts'
 
 /** The options of `upload`. */
 export interface UploadOptions {

@@ -8,13 +8,13 @@
  * Ages are polled, and not left to one long timer, which would stand still while the device sleeps.
  * Age alone gives only a notice. An error needs a feed that has failed for `PATIENCE_MS` while the device was awake.
  */
-import { describeCutOff } from '../../base/model/cut-off.js'
-import { type Age, startAge } from '../age.js'
-import { HotPocketClientError } from '../errors.js'
-import type { StreamMessage } from '../events/messages.js'
-import type { ReadOptions } from '../reading.js'
-import { notify } from './host.js'
-import { PATIENCE_MS, type Refresher } from './refresher.js'
+import { describeCutOff } from '../../base/model/cut-off.ts'
+import { type Age, startAge } from '../age.ts'
+import { HotPocketClientError } from '../errors.ts'
+import type { StreamMessage } from '../events/messages.ts'
+import type { ReadOptions } from '../reading.ts'
+import { notify } from './host.ts'
+import { PATIENCE_MS, type Refresher } from './refresher.ts'
 
 /** A reconnect or a failover that takes less than this is not reported. */
 const GRACE_MS = 4000

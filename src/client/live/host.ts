@@ -1,10 +1,10 @@
-import { checkPatterns } from '../../base/codec/events/topics.js'
-import { listOf } from '../../sdk/node/lists/filter.js'
-import { reportUncaught } from '../client-events.js'
-import type { FeedOptions } from '../events/feed.js'
-import type { OpenFeed } from '../events/subscriptions.js'
-import type { Message } from '../frames.js'
-import type { ReadOptions } from '../reading.js'
+import { checkPatterns } from '../../base/codec/events/topics.ts'
+import { listOf } from '../../sdk/node/lists/filter.ts'
+import { reportUncaught } from '../client-events.ts'
+import type { FeedOptions } from '../events/feed.ts'
+import type { OpenFeed } from '../events/subscriptions.ts'
+import type { Message } from '../frames.ts'
+import type { ReadOptions } from '../reading.ts'
 
 /** What a live list or value needs of its client. */
 export interface LiveHost {

@@ -9,18 +9,18 @@
  *
  * The list holds more rows than it shows. It thus knows whether there are more, and a removal seldom costs a read.
  */
-import { parseCursor } from '../../base/codec/events/cursor.js'
-import { covers } from '../../base/codec/events/topics.js'
-import { HotPocketClientError } from '../errors.js'
-import type { ContractEvent, StreamMessage } from '../events/messages.js'
-import type { OpenFeed } from '../events/subscriptions.js'
-import { encodeMessage, type Message } from '../frames.js'
-import { Freshness } from './freshness.js'
-import { findTab, type LiveHost, notify, withRereads } from './host.js'
-import { findMismatches } from './mismatches.js'
-import { type Changes, Prefix } from './prefix.js'
-import { isRow, type ListRow, type PageRequest, Query, type Sort, type Where } from './query.js'
-import { isRefusal, PATIENCE_MS, Refresher } from './refresher.js'
+import { parseCursor } from '../../base/codec/events/cursor.ts'
+import { covers } from '../../base/codec/events/topics.ts'
+import { HotPocketClientError } from '../errors.ts'
+import type { ContractEvent, StreamMessage } from '../events/messages.ts'
+import type { OpenFeed } from '../events/subscriptions.ts'
+import { encodeMessage, type Message } from '../frames.ts'
+import { Freshness } from './freshness.ts'
+import { findTab, type LiveHost, notify, withRereads } from './host.ts'
+import { findMismatches } from './mismatches.ts'
+import { type Changes, Prefix } from './prefix.ts'
+import { isRow, type ListRow, type PageRequest, Query, type Sort, type Where } from './query.ts'
+import { isRefusal, PATIENCE_MS, Refresher } from './refresher.ts'
 
 const PAGE_SIZE = 50
 const SPARE_ROWS = 20

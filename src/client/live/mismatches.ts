@@ -1,6 +1,6 @@
 /** Compares a live list with a fresh read, to find the changes that a contract has not announced. */
-import type { Prefix } from './prefix.js'
-import { fieldOf, type ListRow } from './query.js'
+import type { Prefix } from './prefix.ts'
+import { fieldOf, type ListRow } from './query.ts'
 
 const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null
 

@@ -1,4 +1,4 @@
-import type { ListRow, Query } from './query.js'
+import type { ListRow, Query } from './query.ts'
 
 /** The newest announcement of each row: the row itself, or null if it was removed. */
 export type Changes<Row> = Map<ListRow['id'], Row | null>

@@ -6,8 +6,8 @@ import {
   type SortKey,
   type Test,
   withTieBreak
-} from '../../sdk/node/lists/filter.js'
-import { fold } from '../../sdk/node/lists/fold.js'
+} from '../../sdk/node/lists/filter.ts'
+import { fold } from '../../sdk/node/lists/fold.ts'
 
 /** A row of a live list. Its `id` is unique in the list, and never changes. */
 export interface ListRow {

@@ -3,9 +3,9 @@
  * read at a time, merges the requests that come meanwhile, and backs off with jitter while its reads are slow or fail.
  */
 
-import { backoffAfter } from '../../base/util/pause.js'
-import { type Age, startAge } from '../age.js'
-import { HotPocketClientError } from '../errors.js'
+import { backoffAfter } from '../../base/util/pause.ts'
+import { type Age, startAge } from '../age.ts'
+import { HotPocketClientError } from '../errors.ts'
 
 /** A failure that may pass is reported once it has lasted this long, so that a node's restart shows no error. */
 export const PATIENCE_MS = 30_000

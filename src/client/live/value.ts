@@ -1,10 +1,10 @@
 /** Keeps the answer of a read current by repeating the read after events. It suits sums and other derived values. */
-import type { StreamMessage } from '../events/messages.js'
-import type { OpenFeed } from '../events/subscriptions.js'
-import type { Message } from '../frames.js'
-import { Freshness } from './freshness.js'
-import { findTab, type LiveHost, notify, withRereads } from './host.js'
-import { isRefusal, Refresher } from './refresher.js'
+import type { StreamMessage } from '../events/messages.ts'
+import type { OpenFeed } from '../events/subscriptions.ts'
+import type { Message } from '../frames.ts'
+import { Freshness } from './freshness.ts'
+import { findTab, type LiveHost, notify, withRereads } from './host.ts'
+import { isRefusal, Refresher } from './refresher.ts'
 
 /** What a live value shows. */
 export interface ValueSnapshot<Value> {

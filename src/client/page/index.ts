@@ -1,3 +1,3 @@
 /** `hp-p2p/page`: for a web page that several organizations serve, each from its own node and address. */
-export { findHome, type Home } from './home.js'
-export { type KeptPage, keepPage, runPageWorker } from './worker.js'
+export { findHome, type Home } from './home.ts'
+export { type KeptPage, keepPage, runPageWorker } from './worker.ts'

@@ -5,17 +5,17 @@
  */
 import { blake3 } from '@noble/hashes/blake3.js'
 import { bytesToHex, concatBytes, hexToBytes } from '@noble/hashes/utils.js'
-import type { TaggedHash } from '../../base/codec/receipts/answer-hashes.js'
+import type { TaggedHash } from '../../base/codec/receipts/answer-hashes.ts'
 import {
   decodeSummary,
   type HeaderSummary,
   SUMMARY_BYTES,
   SUMMARY_DOMAIN
-} from '../../base/codec/receipts/header-summary.js'
-import type { Hash, PublicKey } from '../../base/model/index.js'
-import { WIRE } from '../../base/model/wire.js'
-import { malformed } from './error.js'
-import { fromBase64 } from './parse.js'
+} from '../../base/codec/receipts/header-summary.ts'
+import type { Hash, PublicKey } from '../../base/model/index.ts'
+import { WIRE } from '../../base/model/wire.ts'
+import { malformed } from './error.ts'
+import { fromBase64 } from './parse.ts'
 
 const encoder = new TextEncoder()
 

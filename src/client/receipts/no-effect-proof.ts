@@ -4,16 +4,16 @@
  * validators' clocks have reached a time. protocols/outcomes.md explains why they are sound.
  */
 import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
-import { scanRequestBatch } from '../../base/codec/request-batch.js'
-import { bareIdOf, parseNetworkId } from '../../base/model/network-id.js'
-import { CLOCK_ID, type Claim, signedBytesOf, type TimeProof } from '../../base/model/no-effect-proof.js'
-import { quorumOf, safeFaults } from '../../consensus/quorum.js'
-import { malformed, ReceiptError } from './error.js'
-import { isSignedBy, proveValidators } from './ledgers.js'
-import { type Config, taggedHash } from './messages.js'
-import { fromBase64, parseNoEffectProof } from './parse.js'
-import { findWeakestSigners, refuseLoneKey } from './trust.js'
-import { checkSigners, recoveryOption, type VerifyOptions } from './verify.js'
+import { scanRequestBatch } from '../../base/codec/request-batch.ts'
+import { bareIdOf, parseNetworkId } from '../../base/model/network-id.ts'
+import { CLOCK_ID, type Claim, signedBytesOf, type TimeProof } from '../../base/model/no-effect-proof.ts'
+import { quorumOf, safeFaults } from '../../consensus/quorum.ts'
+import { malformed, ReceiptError } from './error.ts'
+import { isSignedBy, proveValidators } from './ledgers.ts'
+import { type Config, taggedHash } from './messages.ts'
+import { fromBase64, parseNoEffectProof } from './parse.ts'
+import { findWeakestSigners, refuseLoneKey } from './trust.ts'
+import { checkSigners, recoveryOption, type VerifyOptions } from './verify.ts'
 
 /** @throws ReceiptError unless an honest validator must be among the signers */
 export function checkNoEffectProof(

@@ -3,13 +3,13 @@
  * valid encoding and unknown fields are refused, so that a valid receipt cannot carry unproven data.
  */
 
-import { ANSWER_KINDS } from '../../base/codec/receipts/answer-hashes.js'
-import { RECEIPT_FORMAT, RECEIPT_LIMITS, toReceiptBytes } from '../../base/codec/receipts/receipt.js'
-import type { Hash, LedgerProof, PublicKey, ReceiptLink, RequestAnswer } from '../../base/model/index.js'
-import type { NoEffectProof } from '../../base/model/no-effect-proof.js'
-import { isJsonObject, tryParseJson } from '../../base/util/json.js'
-import { orElse } from '../../base/util/thrown.js'
-import { malformed } from './error.js'
+import { ANSWER_KINDS } from '../../base/codec/receipts/answer-hashes.ts'
+import { RECEIPT_FORMAT, RECEIPT_LIMITS, toReceiptBytes } from '../../base/codec/receipts/receipt.ts'
+import type { Hash, LedgerProof, PublicKey, ReceiptLink, RequestAnswer } from '../../base/model/index.ts'
+import type { NoEffectProof } from '../../base/model/no-effect-proof.ts'
+import { isJsonObject, tryParseJson } from '../../base/util/json.ts'
+import { orElse } from '../../base/util/thrown.ts'
+import { malformed } from './error.ts'
 
 const VALIDATORS_MAX = 128
 const ATTEMPT_MAX = 0xffff_ffff

@@ -4,9 +4,9 @@
  * recent validators as a checkpoint, and the proof must lead through them. See protocols/receipts.md.
  */
 
-import type { PublicKey } from '../../base/model/index.js'
-import { type NamedValidators, prefixOf } from '../../base/model/network-id.js'
-import { ReceiptError } from './error.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { type NamedValidators, prefixOf } from '../../base/model/network-id.ts'
+import { ReceiptError } from './error.ts'
 
 /** A ledger of a proof, and who has signed it. Nobody signs a recovery: the verifier has accepted its hash. */
 export interface Step {

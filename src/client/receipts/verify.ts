@@ -4,18 +4,18 @@
  * checks the format, ledgers.ts the signatures, and trust.ts who made them. See protocols/receipts.md.
  */
 import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
-import { AnswerHashes, formOf, NO_PAYLOAD } from '../../base/codec/receipts/answer-hashes.js'
-import { toReceiptBytes } from '../../base/codec/receipts/receipt.js'
-import type { AnswerKind, Hash, PublicKey } from '../../base/model/index.js'
-import { BARE_ID_PROVES_NOTHING, NETWORK_ID_RULE, parseNetworkId } from '../../base/model/network-id.js'
-import { quorumOf, safeFaults } from '../../consensus/quorum.js'
-import { ReceiptError } from './error.js'
-import { type ProvenLedger, proveLedger } from './ledgers.js'
-import { taggedHash } from './messages.js'
-import { type ParsedReceipt, parseReceipt } from './parse.js'
-import { findWeakestSigners, refuseLoneKey } from './trust.js'
+import { AnswerHashes, formOf, NO_PAYLOAD } from '../../base/codec/receipts/answer-hashes.ts'
+import { toReceiptBytes } from '../../base/codec/receipts/receipt.ts'
+import type { AnswerKind, Hash, PublicKey } from '../../base/model/index.ts'
+import { BARE_ID_PROVES_NOTHING, NETWORK_ID_RULE, parseNetworkId } from '../../base/model/network-id.ts'
+import { quorumOf, safeFaults } from '../../consensus/quorum.ts'
+import { ReceiptError } from './error.ts'
+import { type ProvenLedger, proveLedger } from './ledgers.ts'
+import { taggedHash } from './messages.ts'
+import { type ParsedReceipt, parseReceipt } from './parse.ts'
+import { findWeakestSigners, refuseLoneKey } from './trust.ts'
 
-export { ReceiptError, type ReceiptErrorCode } from './error.js'
+export { ReceiptError, type ReceiptErrorCode } from './error.ts'
 
 /** The options of `verifyReceipt`. */
 export interface VerifyOptions {

@@ -18,15 +18,15 @@
  * the client waits until 1 has expired, and then asks for its outcome.
  */
 
-import { backoffAfter } from '../../base/util/pause.js'
-import type { Calls } from '../calls/calls.js'
-import type { CallLine } from '../calls/line.js'
-import { HotPocketClientError, isUncertain } from '../errors.js'
-import type { Notice } from '../messages.js'
-import type { Executed, SignedBatch } from './batch.js'
-import type { NoAnswers, Reply } from './outcome.js'
-import type { Caller } from './request-queue.js'
-import { Terms } from './terms.js'
+import { backoffAfter } from '../../base/util/pause.ts'
+import type { Calls } from '../calls/calls.ts'
+import type { CallLine } from '../calls/line.ts'
+import { HotPocketClientError, isUncertain } from '../errors.ts'
+import type { Notice } from '../messages.ts'
+import type { Executed, SignedBatch } from './batch.ts'
+import type { NoAnswers, Reply } from './outcome.ts'
+import type { Caller } from './request-queue.ts'
+import { Terms } from './terms.ts'
 
 /** After these codes the same node may do better a moment later. */
 const TRANSIENT_CODES = new Set(['busy', 'stopping', 'dropped', 'cancelled', 'catching_up'])

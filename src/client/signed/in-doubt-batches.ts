@@ -1,6 +1,6 @@
-import { HotPocketClientError } from '../errors.js'
-import { type Ending, withDeadline } from '../waiting.js'
-import type { SignedBatch } from './batch.js'
+import { HotPocketClientError } from '../errors.ts'
+import { type Ending, withDeadline } from '../waiting.ts'
+import type { SignedBatch } from './batch.ts'
 
 /** As long as a node lets a read wait for a ledger. */
 const WAIT_MS = 10_000

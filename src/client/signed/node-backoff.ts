@@ -2,7 +2,7 @@
  * Holds a QuorumClient's batches back from one node that has reported an overload, and then sends them in their order.
  * The pause applies to that node alone, so a node that lies about its load slows nothing.
  */
-import type { Calls } from '../calls/calls.js'
+import type { Calls } from '../calls/calls.ts'
 
 /** One batch's place in the order. */
 interface Turn {

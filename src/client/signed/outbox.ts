@@ -8,21 +8,21 @@
  * Invariants: requests are sent in the order of their calls, and a request whose batch may have been sent is never
  * signed again, because both batches could run. The exception is one whose receipt says that it was not run.
  */
-import { Changes } from '../../base/util/collections/changes.js'
-import { backoffAfter } from '../../base/util/pause.js'
-import type { Calls } from '../calls/calls.js'
-import type { CallLine } from '../calls/line.js'
-import { HotPocketClientError } from '../errors.js'
-import type { Notice } from '../messages.js'
-import { Search } from '../search.js'
-import { type Ending, TIMER_MS_MAX } from '../waiting.js'
-import { type BatchMaker, batchBytesOf, type Executed, type SignedBatch } from './batch.js'
-import { type Flight, Flights } from './flights.js'
-import { InDoubtBatches } from './in-doubt-batches.js'
-import { type OutcomeOptions, outcomeOf } from './request.js'
-import { type Caller, type Outgoing, RequestQueue, type Sender } from './request-queue.js'
-import { SendWindow } from './send-window.js'
-import { cannotSign, Terms } from './terms.js'
+import { Changes } from '../../base/util/collections/changes.ts'
+import { backoffAfter } from '../../base/util/pause.ts'
+import type { Calls } from '../calls/calls.ts'
+import type { CallLine } from '../calls/line.ts'
+import { HotPocketClientError } from '../errors.ts'
+import type { Notice } from '../messages.ts'
+import { Search } from '../search.ts'
+import { type Ending, TIMER_MS_MAX } from '../waiting.ts'
+import { type BatchMaker, batchBytesOf, type Executed, type SignedBatch } from './batch.ts'
+import { type Flight, Flights } from './flights.ts'
+import { InDoubtBatches } from './in-doubt-batches.ts'
+import { type OutcomeOptions, outcomeOf } from './request.ts'
+import { type Caller, type Outgoing, RequestQueue, type Sender } from './request-queue.ts'
+import { SendWindow } from './send-window.ts'
+import { cannotSign, Terms } from './terms.ts'
 
 /** Further requests wait, and then share a batch. */
 const FLIGHTS_MAX = 64

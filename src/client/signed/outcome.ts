@@ -3,11 +3,11 @@
  * protocols/users.md, "Signed requests".
  */
 
-import { decodeText } from '../../base/codec/frames.js'
-import { ANSWER_KINDS } from '../../base/codec/receipts/answer-hashes.js'
-import type { BatchProof, RequestAnswer } from '../../base/model/index.js'
-import { type JsonBounds, parseJson } from '../../base/util/json.js'
-import type { Refusal } from '../calls/calls.js'
+import { decodeText } from '../../base/codec/frames.ts'
+import { ANSWER_KINDS } from '../../base/codec/receipts/answer-hashes.ts'
+import type { BatchProof, RequestAnswer } from '../../base/model/index.ts'
+import { type JsonBounds, parseJson } from '../../base/util/json.ts'
+import type { Refusal } from '../calls/calls.ts'
 
 /** Limits on a proof's JSON. They are far above what the largest batch needs, with one Merkle path per request. */
 const PROOF_BOUNDS: JsonBounds = { structure: 1024 * 1024, depth: 8 }

@@ -5,13 +5,13 @@
  * See protocols/outcomes.md, "Proving the time".
  */
 
-import { decodeText } from '../../base/codec/frames.js'
-import { bareIdOf } from '../../base/model/network-id.js'
-import { parseJson } from '../../base/util/json.js'
-import { type Calls, REFUSAL_BOUNDS } from '../calls/calls.js'
-import type { Settings } from '../options.js'
-import { checkTimeProof } from '../receipts/no-effect-proof.js'
-import { type ProofSettings, proofOptionsOf } from '../verified/proof-options.js'
+import { decodeText } from '../../base/codec/frames.ts'
+import { bareIdOf } from '../../base/model/network-id.ts'
+import { parseJson } from '../../base/util/json.ts'
+import { type Calls, REFUSAL_BOUNDS } from '../calls/calls.ts'
+import type { Settings } from '../options.ts'
+import { checkTimeProof } from '../receipts/no-effect-proof.ts'
+import { type ProofSettings, proofOptionsOf } from '../verified/proof-options.ts'
 
 const TIME_CALL = 3
 

@@ -4,19 +4,19 @@
  * outcome for each node, and `QuorumClient` counts them.
  */
 
-import { Mutex } from '../../base/util/mutex.js'
-import type { Calls } from '../calls/calls.js'
-import { LINES } from '../calls/line.js'
-import { HotPocketClientError, isUncertain } from '../errors.js'
-import type { KeyPair } from '../keys.js'
-import type { Settings } from '../options.js'
-import { type Ending, Waiters } from '../waiting.js'
-import { BatchMaker, type Executed, type SignedBatch } from './batch.js'
-import { InDoubtBatches } from './in-doubt-batches.js'
-import { backoffOf } from './node-backoff.js'
-import type { Reply } from './outcome.js'
-import type { Outgoing } from './request-queue.js'
-import { Terms } from './terms.js'
+import { Mutex } from '../../base/util/mutex.ts'
+import type { Calls } from '../calls/calls.ts'
+import { LINES } from '../calls/line.ts'
+import { HotPocketClientError, isUncertain } from '../errors.ts'
+import type { KeyPair } from '../keys.ts'
+import type { Settings } from '../options.ts'
+import { type Ending, Waiters } from '../waiting.ts'
+import { BatchMaker, type Executed, type SignedBatch } from './batch.ts'
+import { InDoubtBatches } from './in-doubt-batches.ts'
+import { backoffOf } from './node-backoff.ts'
+import type { Reply } from './outcome.ts'
+import type { Outgoing } from './request-queue.ts'
+import { Terms } from './terms.ts'
 
 interface Carrier {
   calls: Calls

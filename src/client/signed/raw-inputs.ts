@@ -1,7 +1,7 @@
 /** What `client.send` and the command's sessions share when they send an input as a raw signed request. */
-import type { Output } from '../client-events.js'
-import type { ClientErrorCode } from '../errors.js'
-import type { RawAnswer } from './request.js'
+import type { Output } from '../client-events.ts'
+import type { ClientErrorCode } from '../errors.ts'
+import type { RawAnswer } from './request.ts'
 
 /** After these errors, the input is in no ledger. */
 export const NOT_TAKEN: ReadonlySet<ClientErrorCode> = new Set([

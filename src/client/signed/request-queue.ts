@@ -2,11 +2,11 @@
  * The queue in which `Outbox` keeps requests until it signs them, and the rules for which requests may share a batch.
  */
 
-import { REQUEST_BATCH } from '../../base/codec/request-batch.js'
-import { TokenBucket } from '../../base/util/rates/token-bucket.js'
-import type { Notice } from '../messages.js'
-import { batchBytesOf, type Executed } from './batch.js'
-import type { Terms } from './terms.js'
+import { REQUEST_BATCH } from '../../base/codec/request-batch.ts'
+import { TokenBucket } from '../../base/util/rates/token-bucket.ts'
+import type { Notice } from '../messages.ts'
+import { batchBytesOf, type Executed } from './batch.ts'
+import type { Terms } from './terms.ts'
 
 /** Requests share a batch only up to this size, so that a large one does not hold up many small ones. */
 const SHARED_BYTES = 64 * 1024

@@ -1,12 +1,12 @@
 /** The options and results of `request`, `requestRaw` and `outcome`, which both client classes share. */
 
-import { tryDecodeText } from '../../base/codec/frames.js'
-import type { Receipt } from '../../base/model/index.js'
-import type { Output } from '../client-events.js'
-import { HotPocketClientError, isUncertain } from '../errors.js'
-import { decodeAnswer } from '../frames.js'
-import { type CallOptions, TIMEOUT_MS } from '../waiting.js'
-import { answerOf, type Executed, type SignedBatch } from './batch.js'
+import { tryDecodeText } from '../../base/codec/frames.ts'
+import type { Receipt } from '../../base/model/index.ts'
+import type { Output } from '../client-events.ts'
+import { HotPocketClientError, isUncertain } from '../errors.ts'
+import { decodeAnswer } from '../frames.ts'
+import { type CallOptions, TIMEOUT_MS } from '../waiting.ts'
+import { answerOf, type Executed, type SignedBatch } from './batch.ts'
 
 /** The options of `request` and `requestRaw`. */
 export interface RequestOptions extends CallOptions {

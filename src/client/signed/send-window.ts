@@ -7,8 +7,8 @@
  * The node says how many of this user's requests fit into one batch. It knows only what earlier requests have cost, so
  * the window also opens in steps, like TCP's slow start.
  */
-import { REQUEST_BATCH } from '../../base/codec/request-batch.js'
-import type { Terms } from './terms.js'
+import { REQUEST_BATCH } from '../../base/codec/request-batch.ts'
+import type { Terms } from './terms.ts'
 
 /** Calls up to this number leave together. Even at 400 ms each, they fit the default limit of an execution. */
 const FIRST_WINDOW = 64

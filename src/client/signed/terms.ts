@@ -2,11 +2,11 @@
  * A node's terms for signed requests, as it announces them in the notice `calls` after the handshake: its network, its
  * time, and the largest batch that it accepts. The client needs them to build a batch.
  */
-import { REQUEST_BATCH } from '../../base/codec/request-batch.js'
-import { bareIdOf } from '../../base/model/network-id.js'
-import type { Calls } from '../calls/calls.js'
-import { HotPocketClientError } from '../errors.js'
-import type { Notice } from '../messages.js'
+import { REQUEST_BATCH } from '../../base/codec/request-batch.ts'
+import { bareIdOf } from '../../base/model/network-id.ts'
+import type { Calls } from '../calls/calls.ts'
+import { HotPocketClientError } from '../errors.ts'
+import type { Notice } from '../messages.ts'
 
 const NETWORK_ID = /^[0-9a-f]{64}$/
 

@@ -3,10 +3,10 @@
  * Whoever has it can resubmit the batch to learn that request's outcome, also after a crash. See protocols/outcomes.md.
  */
 import { bytesToHex, concatBytes, hexToBytes } from '@noble/hashes/utils.js'
-import { toBase64 } from '../../base/codec/receipts/receipt.js'
-import { decodeRequestBatch, type RequestBatch } from '../../base/codec/request-batch.js'
-import { orElse } from '../../base/util/thrown.js'
-import { fromBase64 } from '../receipts/parse.js'
+import { toBase64 } from '../../base/codec/receipts/receipt.ts'
+import { decodeRequestBatch, type RequestBatch } from '../../base/codec/request-batch.ts'
+import { orElse } from '../../base/util/thrown.ts'
+import { fromBase64 } from '../receipts/parse.ts'
 
 const PREFIX = 'hpticket1_'
 const AT = { signature: 32, index: 96, content: 98 }

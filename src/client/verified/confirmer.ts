@@ -3,8 +3,8 @@
  * gateway replies, only a verified answer leaves this file. protocols/verified-reads.md explains why that is sound.
  */
 import { bytesToHex, concatBytes, randomBytes } from '@noble/hashes/utils.js'
-import { parseCursor } from '../../base/codec/events/cursor.js'
-import { decodeText, encodeText } from '../../base/codec/frames.js'
+import { parseCursor } from '../../base/codec/events/cursor.ts'
+import { decodeText, encodeText } from '../../base/codec/frames.ts'
 import {
   ANSWER_DOMAIN,
   CONFIRM_CALL,
@@ -17,19 +17,19 @@ import {
   statementBytes,
   toConfirmRefusal,
   WANTS_QUORUM
-} from '../../base/model/confirmation.js'
-import { bareIdOf } from '../../base/model/network-id.js'
-import { tryParseJson } from '../../base/util/json.js'
-import { type Calls, REFUSAL_BOUNDS } from '../calls/calls.js'
-import { HotPocketClientError } from '../errors.js'
-import type { KeyPair } from '../keys.js'
-import type { Settings } from '../options.js'
-import { READ_BLAMED } from '../reads.js'
-import { malformed, ReceiptError } from '../receipts/error.js'
-import { taggedHash } from '../receipts/messages.js'
-import { checkSignedByValidators } from '../receipts/no-effect-proof.js'
-import { type Ending, Waiters } from '../waiting.js'
-import { type ProofSettings, proofOptionsOf } from './proof-options.js'
+} from '../../base/model/confirmation.ts'
+import { bareIdOf } from '../../base/model/network-id.ts'
+import { tryParseJson } from '../../base/util/json.ts'
+import { type Calls, REFUSAL_BOUNDS } from '../calls/calls.ts'
+import { HotPocketClientError } from '../errors.ts'
+import type { KeyPair } from '../keys.ts'
+import type { Settings } from '../options.ts'
+import { READ_BLAMED } from '../reads.ts'
+import { malformed, ReceiptError } from '../receipts/error.ts'
+import { taggedHash } from '../receipts/messages.ts'
+import { checkSignedByValidators } from '../receipts/no-effect-proof.ts'
+import { type Ending, Waiters } from '../waiting.ts'
+import { type ProofSettings, proofOptionsOf } from './proof-options.ts'
 
 /** A connection may have 256 calls open, which requests and subscriptions need too. */
 const QUESTIONS_MAX = 64

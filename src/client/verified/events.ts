@@ -4,16 +4,16 @@
  *
  * The node's ordinary stream only says when to ask. A node that withholds it gains no more than `POLL_MS.most`.
  */
-import { answerOfRead, decodeText, toLine } from '../../base/codec/frames.js'
-import { Changes } from '../../base/util/collections/changes.js'
-import { pause } from '../../base/util/pause.js'
-import { type Age, startAge } from '../age.js'
-import type { Calls } from '../calls/calls.js'
-import { HotPocketClientError } from '../errors.js'
-import { decodeMessages, type StreamMessage, SUBSCRIBE_CALL } from '../events/messages.js'
-import { decodeAnswer, encodeMessage } from '../frames.js'
-import type { Seen } from '../seen.js'
-import type { Confirmer } from './confirmer.js'
+import { answerOfRead, decodeText, toLine } from '../../base/codec/frames.ts'
+import { Changes } from '../../base/util/collections/changes.ts'
+import { pause } from '../../base/util/pause.ts'
+import { type Age, startAge } from '../age.ts'
+import type { Calls } from '../calls/calls.ts'
+import { HotPocketClientError } from '../errors.ts'
+import { decodeMessages, type StreamMessage, SUBSCRIBE_CALL } from '../events/messages.ts'
+import { decodeAnswer, encodeMessage } from '../frames.ts'
+import type { Seen } from '../seen.ts'
+import type { Confirmer } from './confirmer.ts'
 
 /** The time between two questions. The least also paces the reads of a live value. */
 const POLL_MS = { least: 1000, most: 15_000 }

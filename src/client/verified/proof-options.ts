@@ -4,9 +4,9 @@
  * Most networks begin with one validator. An id from that time would let the founder prove anything for
  * ever. So a proof that one key could have made does not count, and a trusted node can tell the client a newer id.
  */
-import { parseNetworkId } from '../../base/model/network-id.js'
-import type { Settings } from '../options.js'
-import type { VerifyOptions } from '../receipts/verify.js'
+import { parseNetworkId } from '../../base/model/network-id.ts'
+import type { Settings } from '../options.ts'
+import type { VerifyOptions } from '../receipts/verify.ts'
 
 export type ProofSettings = Pick<Settings, 'newerId' | 'recoveries' | 'validators'>
 

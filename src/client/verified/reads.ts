@@ -1,8 +1,8 @@
-import type { HotPocketClientError } from '../errors.js'
-import type { ConnectionReads, CutOff } from '../reads.js'
-import type { Seen } from '../seen.js'
-import type { Ending } from '../waiting.js'
-import type { Confirmer } from './confirmer.js'
+import type { HotPocketClientError } from '../errors.ts'
+import type { ConnectionReads, CutOff } from '../reads.ts'
+import type { Seen } from '../seen.ts'
+import type { Ending } from '../waiting.ts'
+import type { Confirmer } from './confirmer.ts'
 
 /** The reads on a connection to an untrusted node. `Reader` adds retries and failover, as it does for plain reads. */
 export class VerifiedReads implements ConnectionReads {

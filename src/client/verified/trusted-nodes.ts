@@ -1,12 +1,12 @@
 /** The option `trust`: which nodes a client believes, and how it finds out that one of them is back. */
-import { parseCursor } from '../../base/codec/events/cursor.js'
-import { pause } from '../../base/util/pause.js'
-import { checkUrls } from '../addresses.js'
-import { decodeMessages, SUBSCRIBE_CALL } from '../events/messages.js'
-import { encodeMessage } from '../frames.js'
-import { discard, type OpenConnection } from '../handshake.js'
-import type { ClientOptions } from '../options.js'
-import type { Seen } from '../seen.js'
+import { parseCursor } from '../../base/codec/events/cursor.ts'
+import { pause } from '../../base/util/pause.ts'
+import { checkUrls } from '../addresses.ts'
+import { decodeMessages, SUBSCRIBE_CALL } from '../events/messages.ts'
+import { encodeMessage } from '../frames.ts'
+import { discard, type OpenConnection } from '../handshake.ts'
+import type { ClientOptions } from '../options.ts'
+import type { Seen } from '../seen.ts'
 
 /** The spread keeps a node's users from returning together. With a connect timeout, a round takes under 30 s. */
 const PROBE_MS = { least: 2000, spread: 8000, reply: 5000 }

@@ -7,17 +7,17 @@
  */
 
 import { constants, fstatSync, openSync } from 'node:fs'
-import { checkEvents, EVENT_LIMITS, TOO_MANY_EVENT_BYTES } from '../../base/codec/events/list.js'
-import type { UserOutput } from '../../base/model/index.js'
-import { MessageChannel } from '../party-line/message-channel.js'
-import { takesEvents, takesPrivateEvents, withEvents } from '../run/events.js'
-import type { Channels } from '../run/supervisor.js'
-import type { RunContext } from '../run/types.js'
-import { closeQuietly, readWhole } from '../temp-files.js'
-import type { ExecutionUser } from '../types.js'
-import type { OutputFile } from './output-files.js'
-import { ReadingEnd } from './reading-end.js'
-import { encodeFdList, type FdPair } from './stdin.js'
+import { checkEvents, EVENT_LIMITS, TOO_MANY_EVENT_BYTES } from '../../base/codec/events/list.ts'
+import type { UserOutput } from '../../base/model/index.ts'
+import { MessageChannel } from '../party-line/message-channel.ts'
+import { takesEvents, takesPrivateEvents, withEvents } from '../run/events.ts'
+import type { Channels } from '../run/supervisor.ts'
+import type { RunContext } from '../run/types.ts'
+import { closeQuietly, readWhole } from '../temp-files.ts'
+import type { ExecutionUser } from '../types.ts'
+import type { OutputFile } from './output-files.ts'
+import { ReadingEnd } from './reading-end.ts'
+import { encodeFdList, type FdPair } from './stdin.ts'
 
 /** The descriptor numbers of the party line in the contract. */
 const NPL_READ_FD = 3

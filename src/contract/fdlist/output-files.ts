@@ -1,6 +1,6 @@
 import { fstatSync } from 'node:fs'
-import type { BoundLibc, FileFacts } from '../../base/system/libc.js'
-import { closeQuietly, type TempFiles } from '../temp-files.js'
+import type { BoundLibc, FileFacts } from '../../base/system/libc.ts'
+import { closeQuietly, type TempFiles } from '../temp-files.ts'
 
 /** The pool keeps this many files beyond the last execution's need, for new users. */
 const SPARE_MAX = 64

@@ -1,7 +1,7 @@
 import { Socket } from 'node:net'
 import type { Writable } from 'node:stream'
-import type { Libc } from '../../base/system/libc.js'
-import { closeQuietly } from '../temp-files.js'
+import type { Libc } from '../../base/system/libc.ts'
+import { closeQuietly } from '../temp-files.ts'
 
 /**
  * The pipe from which an `fdlist` contract reads the party line, the messages of the contracts on other nodes. A socket

@@ -4,17 +4,17 @@
  */
 
 import { dirname, join, relative, resolve } from 'node:path'
-import { isWithin } from '../../base/util/is-within.js'
-import { checkShim, resolveBinary } from '../binary.js'
-import { startError } from '../errors.js'
-import { describeExit, type Exit } from '../process/start.js'
-import { adapterOf, withAgreedPath } from '../run/agreed-world.js'
-import { linkOwnFiles } from '../run/own-files.js'
-import { hasRoom, makeRoom, planStateCopy, readsOnCopy, SPOOL } from '../run/read-room.js'
-import type { RunContext, RunResult } from '../run/types.js'
-import { checkShebang } from '../shebang.js'
-import type { StartSpec } from '../start/types.js'
-import { FdListChannels } from './channels.js'
+import { isWithin } from '../../base/util/is-within.ts'
+import { checkShim, resolveBinary } from '../binary.ts'
+import { startError } from '../errors.ts'
+import { describeExit, type Exit } from '../process/start.ts'
+import { adapterOf, withAgreedPath } from '../run/agreed-world.ts'
+import { linkOwnFiles } from '../run/own-files.ts'
+import { hasRoom, makeRoom, planStateCopy, readsOnCopy, SPOOL } from '../run/read-room.ts'
+import type { RunContext, RunResult } from '../run/types.ts'
+import { checkShebang } from '../shebang.ts'
+import type { StartSpec } from '../start/types.ts'
+import { FdListChannels } from './channels.ts'
 
 /** Prepares the descriptors, runs the contract and collects its outputs. Throws ContractError. */
 export async function runFdList(context: RunContext): Promise<RunResult> {

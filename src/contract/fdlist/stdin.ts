@@ -1,9 +1,9 @@
 /** Encodes the JSON object that an `fdlist` contract reads from standard input (protocols/contract.md). */
 
-import type { PublicKey } from '../../base/model/index.js'
-import { takesPrivateEvents } from '../run/events.js'
-import type { RequestClock } from '../run/marks.js'
-import type { Execution } from '../types.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { takesPrivateEvents } from '../run/events.ts'
+import type { RequestClock } from '../run/marks.ts'
+import type { Execution } from '../types.ts'
 
 /** Both directions are named from the contract's side. */
 export type FdPair = [read: number, write: number]

@@ -4,17 +4,17 @@
  * this class as the process starts, runs and exits.
  */
 
-import { NPL_MESSAGE_BYTES_MAX } from '../limits.js'
-import { MessageChannel } from '../party-line/message-channel.js'
-import type { Channels } from '../run/supervisor.js'
-import type { RunContext } from '../run/types.js'
-import { closeQuietly } from '../temp-files.js'
-import type { PeerChanges } from '../types.js'
-import { parseControlMessage } from './control.js'
-import { OutputStreams } from './output-streams.js'
-import { openPacketStream } from './packet-stream.js'
-import { OWN_KILL } from './preload.js'
-import type { EncodedExecution } from './stdin.js'
+import { NPL_MESSAGE_BYTES_MAX } from '../limits.ts'
+import { MessageChannel } from '../party-line/message-channel.ts'
+import type { Channels } from '../run/supervisor.ts'
+import type { RunContext } from '../run/types.ts'
+import { closeQuietly } from '../temp-files.ts'
+import type { PeerChanges } from '../types.ts'
+import { parseControlMessage } from './control.ts'
+import { OutputStreams } from './output-streams.ts'
+import { openPacketStream } from './packet-stream.ts'
+import { OWN_KILL } from './preload.ts'
+import type { EncodedExecution } from './stdin.ts'
 
 /** Control messages beyond this many in one execution are not parsed, so that a flood costs the node little. */
 const CONTROL_MESSAGES_MAX = 256

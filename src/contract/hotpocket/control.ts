@@ -1,8 +1,8 @@
 /** Parses the JSON messages that a `hotpocket` contract sends to its node on the control socket. They are untrusted. */
 
-import { tryParseJson } from '../../base/util/json.js'
-import type { PeerChanges } from '../types.js'
-import { NPL_END, OWN_KILL } from './preload.js'
+import { tryParseJson } from '../../base/util/json.ts'
+import type { PeerChanges } from '../types.ts'
+import { NPL_END, OWN_KILL } from './preload.ts'
 
 /** Further addresses of one message are ignored. */
 const ADDRESSES_MAX = 128

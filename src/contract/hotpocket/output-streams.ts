@@ -1,8 +1,8 @@
-import type { PublicKey, UserOutput } from '../../base/model/index.js'
-import type { Libc } from '../../base/system/libc.js'
-import { toError } from '../../base/util/thrown.js'
-import type { ContractLimits } from '../limits.js'
-import { closeQuietly } from '../temp-files.js'
+import type { PublicKey, UserOutput } from '../../base/model/index.ts'
+import type { Libc } from '../../base/system/libc.ts'
+import { toError } from '../../base/util/thrown.ts'
+import type { ContractLimits } from '../limits.ts'
+import { closeQuietly } from '../temp-files.ts'
 
 const LENGTH_BYTES = 4
 /** Each message costs every node some objects. The byte limits alone would admit millions of empty ones. */

@@ -1,7 +1,7 @@
 /** Adapts a message socket to a Writable, through which the party line delivers to a `hotpocket` contract. */
 
 import { Writable } from 'node:stream'
-import type { MessageChannel } from '../party-line/message-channel.js'
+import type { MessageChannel } from '../party-line/message-channel.ts'
 
 const RETRY_MS = 1
 

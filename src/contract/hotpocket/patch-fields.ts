@@ -3,10 +3,10 @@
  * network's configuration. The contract writes the file, so every value is untrusted. patch.ts says which fields exist.
  */
 
-import { LIMITS } from '../../base/codec/limits.js'
-import { checkKey } from '../../base/crypto/index.js'
-import type { PublicKey } from '../../base/model/index.js'
-import { isJsonObject } from '../../base/util/json.js'
+import { LIMITS } from '../../base/codec/limits.ts'
+import { checkKey } from '../../base/crypto/index.ts'
+import type { PublicKey } from '../../base/model/index.ts'
+import { isJsonObject } from '../../base/util/json.ts'
 
 export type Mode = 'public' | 'private'
 

@@ -5,12 +5,12 @@
 
 import { isAbsolute, join } from 'node:path'
 import type { Logger } from 'pino'
-import type { ConsensusConfig } from '../../base/model/index.js'
-import { isExecutable } from '../../base/util/executable.js'
-import { isWithin } from '../../base/util/is-within.js'
-import { parseJson } from '../../base/util/json.js'
-import { applyPatch, PATCH_BOUNDS, PatchError, patchOf } from './patch.js'
-import { ensureSmallFile, readSmallFile, SMALL_FILE_BYTES } from './small-files.js'
+import type { ConsensusConfig } from '../../base/model/index.ts'
+import { isExecutable } from '../../base/util/executable.ts'
+import { isWithin } from '../../base/util/is-within.ts'
+import { parseJson } from '../../base/util/json.ts'
+import { applyPatch, PATCH_BOUNDS, PatchError, patchOf } from './patch.ts'
+import { ensureSmallFile, readSmallFile, SMALL_FILE_BYTES } from './small-files.ts'
 
 export const PATCH_NAME = 'patch.cfg'
 

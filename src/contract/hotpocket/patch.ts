@@ -7,14 +7,14 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import { CONFIG_RANGES, LIMITS } from '../../base/codec/limits.js'
-import type { ConsensusConfig } from '../../base/model/index.js'
-import { WIRE, wireOf } from '../../base/model/wire.js'
-import { type JsonBounds, parseJson } from '../../base/util/json.js'
-import { orElse } from '../../base/util/thrown.js'
-import { type ContractLimits, LIMIT_RANGES } from '../limits.js'
-import { type Mode, PatchError, PatchFields } from './patch-fields.js'
-import { SMALL_FILE_BYTES } from './small-files.js'
+import { CONFIG_RANGES, LIMITS } from '../../base/codec/limits.ts'
+import type { ConsensusConfig } from '../../base/model/index.ts'
+import { WIRE, wireOf } from '../../base/model/wire.ts'
+import { type JsonBounds, parseJson } from '../../base/util/json.ts'
+import { orElse } from '../../base/util/thrown.ts'
+import { type ContractLimits, LIMIT_RANGES } from '../limits.ts'
+import { type Mode, PatchError, PatchFields } from './patch-fields.ts'
+import { SMALL_FILE_BYTES } from './small-files.ts'
 
 export { PatchError }
 

@@ -1,12 +1,12 @@
 /** Runs post_exec.sh, a hook that a `hotpocket` contract may leave in its state to be run after it has exited. */
 
 import { join } from 'node:path'
-import { setActiveTimeout } from '../../base/util/active-clock.js'
-import { describeExit } from '../process/start.js'
-import type { RunContext } from '../run/types.js'
-import { kindOf } from '../sandbox/system-paths.js'
-import type { StartSpec } from '../start/types.js'
-import { closeQuietly } from '../temp-files.js'
+import { setActiveTimeout } from '../../base/util/active-clock.ts'
+import { describeExit } from '../process/start.ts'
+import type { RunContext } from '../run/types.ts'
+import { kindOf } from '../sandbox/system-paths.ts'
+import type { StartSpec } from '../start/types.ts'
+import { closeQuietly } from '../temp-files.ts'
 
 const NAME = 'post_exec.sh'
 /** The script is removed with the contract's rights, and so inside the sandbox. */

@@ -1,6 +1,6 @@
 /** A script that the node injects into Node.js contracts of the `hotpocket` interface, so that they can exit. */
 
-import { CONTROL_FD, NPL_FD } from './stdin.js'
+import { CONTROL_FD, NPL_FD } from './stdin.ts'
 
 /** The control message by which a contract announces that it has stopped reading the party line. */
 export const NPL_END = 'npl_end'

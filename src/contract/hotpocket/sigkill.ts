@@ -5,11 +5,11 @@
  */
 
 import { basename } from 'node:path'
-import type { ConsensusConfig } from '../../base/model/index.js'
-import { WIRE, wireOf } from '../../base/model/wire.js'
-import { countOomKills } from '../process/oom-kills.js'
-import { type Exit, KILLED } from '../process/start.js'
-import { patchOf } from './patch.js'
+import type { ConsensusConfig } from '../../base/model/index.ts'
+import { WIRE, wireOf } from '../../base/model/wire.ts'
+import { countOomKills } from '../process/oom-kills.ts'
+import { type Exit, KILLED } from '../process/start.ts'
+import { patchOf } from './patch.ts'
 
 interface Evidence {
   isAnnounced: boolean

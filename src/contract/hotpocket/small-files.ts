@@ -1,9 +1,9 @@
 /** Reads and writes small files at paths where a contract may have left anything, such as a symlink or a named pipe. */
 import { randomUUID } from 'node:crypto'
 import { constants, fstatSync, lstatSync, openSync, renameSync, unlinkSync, writeFileSync } from 'node:fs'
-import { withFd } from '../../base/util/files.js'
-import { errorCodeOf } from '../../base/util/thrown.js'
-import { readWhole } from '../temp-files.js'
+import { withFd } from '../../base/util/files.ts'
+import { errorCodeOf } from '../../base/util/thrown.ts'
+import { readWhole } from '../temp-files.ts'
 
 export const SMALL_FILE_BYTES = 256 * 1024
 const OWNER_READ_WRITE = 0o600

@@ -1,7 +1,7 @@
 /** Encodes what a `hotpocket` contract is given: the JSON object on standard input, and the file with all inputs. */
 
-import type { PublicKey } from '../../base/model/index.js'
-import type { Execution, RunnerOptions } from '../types.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import type { Execution, RunnerOptions } from '../types.ts'
 
 const INPUTS_FD = 3
 export const CONTROL_FD = 4

@@ -1,8 +1,8 @@
 import { type OnReadOpts, Socket, type SocketConstructorOpts } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Libc } from '../../base/system/libc.js'
-import { closeQuietly } from '../temp-files.js'
-import { decodeReport, encodeOrder, type Order, REPORT_BYTES, type Report } from './protocol.js'
+import type { Libc } from '../../base/system/libc.ts'
+import { closeQuietly } from '../temp-files.ts'
+import { decodeReport, encodeOrder, type Order, REPORT_BYTES, type Report } from './protocol.ts'
 
 /** SCM_MAX_FD of Linux. */
 const FDS_PER_MESSAGE = 253

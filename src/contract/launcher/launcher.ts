@@ -9,13 +9,13 @@
 
 import { constants } from 'node:os'
 import { isDeepStrictEqual } from 'node:util'
-import { systemError } from '../../base/system/libc/binding.js'
-import { setActiveTimeout } from '../../base/util/active-clock.js'
-import { errnoName } from '../../base/util/thrown.js'
-import { agreedExecError, execError } from '../errors.js'
-import { enterGroups, openFilesLimit, resourceLimits } from '../process/command.js'
-import { GONE_WAIT_MS } from '../process/kill.js'
-import { type Processes, ProcessGroup } from '../process/process-group.js'
+import { systemError } from '../../base/system/libc/binding.ts'
+import { setActiveTimeout } from '../../base/util/active-clock.ts'
+import { errnoName } from '../../base/util/thrown.ts'
+import { agreedExecError, execError } from '../errors.ts'
+import { enterGroups, openFilesLimit, resourceLimits } from '../process/command.ts'
+import { GONE_WAIT_MS } from '../process/kill.ts'
+import { type Processes, ProcessGroup } from '../process/process-group.ts'
 import {
   type Exit,
   KILLED,
@@ -24,21 +24,21 @@ import {
   type StartedProcess,
   startProcess,
   toShellCode
-} from '../process/start.js'
-import type { SandboxLaunch } from '../sandbox/launch.js'
-import { SandboxProcesses } from '../sandbox/processes.js'
-import type { FilterPart } from '../sandbox/seccomp.js'
-import type { InterpreterStart } from '../start/interpreter.js'
+} from '../process/start.ts'
+import type { SandboxLaunch } from '../sandbox/launch.ts'
+import { SandboxProcesses } from '../sandbox/processes.ts'
+import type { FilterPart } from '../sandbox/seccomp.ts'
+import type { InterpreterStart } from '../start/interpreter.ts'
 import {
   environmentOf,
   type RecordProcess,
   type RunningContract,
   type StartSpec,
   type StartTools
-} from '../start/types.js'
-import { closeQuietly, readWhole } from '../temp-files.js'
-import { type ConnectionCalls, LauncherConnection } from './connection.js'
-import { encodeSetup, type LauncherMode, type Order, PROGRAM_FD, type Report } from './protocol.js'
+} from '../start/types.ts'
+import { closeQuietly, readWhole } from '../temp-files.ts'
+import { type ConnectionCalls, LauncherConnection } from './connection.ts'
+import { encodeSetup, type LauncherMode, type Order, PROGRAM_FD, type Report } from './protocol.ts'
 
 /** A launcher answers within milliseconds, so only a stuck machine reaches this timeout. */
 const START_TIMEOUT_MS = 10_000

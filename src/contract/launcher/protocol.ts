@@ -3,8 +3,8 @@
  * each execution, and the launcher's reports. src/contract/native/launcher/protocol.h explains the fields.
  */
 
-import type { ResourceLimit } from '../process/command.js'
-import type { InterpreterStart } from '../start/interpreter.js'
+import type { ResourceLimit } from '../process/command.ts'
+import type { InterpreterStart } from '../start/interpreter.ts'
 
 export const PROGRAM_FD = 6
 export const REPORT_BYTES = 8

@@ -1,5 +1,5 @@
-import type { Hash, PublicKey } from '../../base/model/index.js'
-import type { ReceivedNplMessage } from '../types.js'
+import type { Hash, PublicKey } from '../../base/model/index.ts'
+import type { ReceivedNplMessage } from '../types.ts'
 
 /** A node that is further behind copies the state, and goes on with the newest ledger. */
 const LEDGERS_OF_SENDER = 64

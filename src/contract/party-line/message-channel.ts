@@ -1,5 +1,5 @@
-import type { MessageSocket, Sent } from '../../base/system/libc.js'
-import { toError } from '../../base/util/thrown.js'
+import type { MessageSocket, Sent } from '../../base/system/libc.ts'
+import { toError } from '../../base/util/thrown.ts'
 
 /** Polling is fast while messages arrive and then slows down, so a silent contract costs almost nothing. */
 const BUSY_POLL_MS = 1

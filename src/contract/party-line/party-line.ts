@@ -8,12 +8,12 @@
  */
 
 import type { Writable } from 'node:stream'
-import type { Hash, PublicKey } from '../../base/model/index.js'
-import { activeNow, setActiveTimeout } from '../../base/util/active-clock.js'
-import type { ContractLimits } from '../limits.js'
-import type { NplMessage, PartyLineWait, ReceivedNplMessage } from '../types.js'
-import type { MessageEvents } from './message-channel.js'
-import { SenderOrder } from './sender-order.js'
+import type { Hash, PublicKey } from '../../base/model/index.ts'
+import { activeNow, setActiveTimeout } from '../../base/util/active-clock.ts'
+import type { ContractLimits } from '../limits.ts'
+import type { NplMessage, PartyLineWait, ReceivedNplMessage } from '../types.ts'
+import type { MessageEvents } from './message-channel.ts'
+import { SenderOrder } from './sender-order.ts'
 
 /** How long a message waits for a missing predecessor. */
 const REORDER_WAIT_MS = 250

@@ -13,9 +13,9 @@
  *   that started each execution late because it had copied would otherwise never finish one.
  */
 
-import { activeNow } from '../../base/util/active-clock.js'
-import type { Execution, PartyLineUse, PartyLineWait } from '../types.js'
-import type { PartyLine } from './party-line.js'
+import { activeNow } from '../../base/util/active-clock.ts'
+import type { Execution, PartyLineUse, PartyLineWait } from '../types.ts'
+import type { PartyLine } from './party-line.ts'
 
 /** Ledgers overtake the line's messages, and a message waits 250 ms for a missing predecessor. */
 const PATIENCE_MS = 300

@@ -1,10 +1,10 @@
 /** Measures and kills a contract's processes on systems without /proc, such as macOS, by polling ps(1). */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import type { BoundLibc } from '../../base/system/libc.js'
-import { GONE_WAIT_MS, sendKill } from '../process/kill.js'
-import type { Processes, ProcessTotals } from '../process/process-group.js'
-import { type ListedProcess, listProcesses } from './ps.js'
+import type { BoundLibc } from '../../base/system/libc.ts'
+import { GONE_WAIT_MS, sendKill } from '../process/kill.ts'
+import type { Processes, ProcessTotals } from '../process/process-group.ts'
+import { type ListedProcess, listProcesses } from './ps.ts'
 
 /** A run of ps takes tens of milliseconds. Most executions are over before the first one. */
 export const LIST_EVERY_MS = 250

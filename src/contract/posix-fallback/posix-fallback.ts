@@ -1,9 +1,9 @@
-import type { BoundLibc } from '../../base/system/libc.js'
-import { explainPosixFallback } from '../../base/system/platform.js'
-import type { Processes } from '../process/process-group.js'
-import { Lifeline } from './lifeline.js'
-import { LIST_EVERY_MS, ListedGroup } from './listed-group.js'
-import { listProcesses } from './ps.js'
+import type { BoundLibc } from '../../base/system/libc.ts'
+import { explainPosixFallback } from '../../base/system/platform.ts'
+import type { Processes } from '../process/process-group.ts'
+import { Lifeline } from './lifeline.ts'
+import { LIST_EVERY_MS, ListedGroup } from './listed-group.ts'
+import { listProcesses } from './ps.ts'
 
 /**
  * The POSIX fallback, for systems such as macOS that have no /proc, control groups or sandbox. It polls the contract's

@@ -1,8 +1,8 @@
 /** Builds the environment, the rlimits and the wrapping shell command with which a contract's process is started. */
 
 import { dirname } from 'node:path'
-import { loadLibc, type Resource } from '../../base/system/libc.js'
-import type { ContractLimits } from '../limits.js'
+import { loadLibc, type Resource } from '../../base/system/libc.ts'
+import type { ContractLimits } from '../limits.ts'
 
 const SHELL = '/bin/sh'
 /** With the highest oom_score_adj (proc(5)), the OOM killer picks even a small contract process before the node. */

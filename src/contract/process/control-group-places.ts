@@ -5,10 +5,10 @@
 
 import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import type { BoundLibc } from '../../base/system/libc.js'
-import { type CgroupFiles, findOwnCgroup } from '../../base/util/own-cgroups.js'
-import { errorCodeOf, orElse } from '../../base/util/thrown.js'
-import { withSpareDescriptor } from './spare-descriptor.js'
+import type { BoundLibc } from '../../base/system/libc.ts'
+import { type CgroupFiles, findOwnCgroup } from '../../base/util/own-cgroups.ts'
+import { errorCodeOf, orElse } from '../../base/util/thrown.ts'
+import { withSpareDescriptor } from './spare-descriptor.ts'
 
 export interface Place {
   version: 1 | 2

@@ -2,12 +2,12 @@ import { createHash } from 'node:crypto'
 import { accessSync, constants, existsSync, rmdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import type { BoundLibc } from '../../base/system/libc.js'
-import type { CgroupFiles } from '../../base/util/own-cgroups.js'
-import type { ContractLimits } from '../limits.js'
-import { findPlaces, makeDir, readLines, tryWrite } from './control-group-places.js'
-import { GONE_WAIT_MS, sendKill } from './kill.js'
-import { withSpareDescriptor } from './spare-descriptor.js'
+import type { BoundLibc } from '../../base/system/libc.ts'
+import type { CgroupFiles } from '../../base/util/own-cgroups.ts'
+import type { ContractLimits } from '../limits.ts'
+import { findPlaces, makeDir, readLines, tryWrite } from './control-group-places.ts'
+import { GONE_WAIT_MS, sendKill } from './kill.ts'
+import { withSpareDescriptor } from './spare-descriptor.ts'
 
 /** The task limit has a floor, because a runtime starts a dozen threads before it does any work. */
 const TASKS_MIN = 256

@@ -15,9 +15,9 @@ import {
   statSync
 } from 'node:fs'
 import { join } from 'node:path'
-import { usesLinux } from '../../base/system/platform.js'
-import { withFd } from '../../base/util/files.js'
-import { errorCodeOf, orElse } from '../../base/util/thrown.js'
+import { usesLinux } from '../../base/system/platform.ts'
+import { withFd } from '../../base/util/files.ts'
+import { errorCodeOf, orElse } from '../../base/util/thrown.ts'
 
 /** These folders hold the program and the node's own files. */
 const NOT_COUNTED = new Set(['bin', 'cfg', 'hist', 'log'])

@@ -8,8 +8,8 @@
  */
 
 import { setImmediate as immediate } from 'node:timers/promises'
-import { measureDisk } from '../../base/system/disk-room.js'
-import { countDisk, FILE_BYTES } from './disk-count.js'
+import { measureDisk } from '../../base/system/disk-room.ts'
+import { countDisk, FILE_BYTES } from './disk-count.ts'
 
 /** How long one step of a count may block the event loop. */
 const STEP_MS = 2

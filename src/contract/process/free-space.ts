@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { measureSizedDisk } from '../../base/system/disk-room.js'
+import { measureSizedDisk } from '../../base/system/disk-room.ts'
 
 /** Free bytes and free files of the file systems that a contract writes to. */
 type FreeSpace = number[]

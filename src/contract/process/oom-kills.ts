@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
-import { usesLinux } from '../../base/system/platform.js'
-import { orElse } from '../../base/util/thrown.js'
+import { usesLinux } from '../../base/system/platform.ts'
+import { orElse } from '../../base/util/thrown.ts'
 
 /**
  * Counts the processes that the kernel's OOM killer has killed, in any control group of the machine. An unchanged count

@@ -1,7 +1,7 @@
 import { isMainThread } from 'node:worker_threads'
-import { type BoundLibc, hasCalls } from '../../base/system/libc.js'
-import { listChildren, readUsage } from './process-tree.js'
-import { isAwaited } from './start.js'
+import { type BoundLibc, hasCalls } from '../../base/system/libc.ts'
+import { listChildren, readUsage } from './process-tree.ts'
+import { isAwaited } from './start.ts'
 
 const POLL_EVERY_MS = 1_000
 

@@ -4,10 +4,10 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Libc } from '../../base/system/libc.js'
-import { type ControlGroup, taskLimit } from './control-group.js'
-import { GONE_WAIT_MS, sendKill } from './kill.js'
-import { listDescendants, listGroup, type ProcessTotals, readUsage, sumUsage } from './process-tree.js'
+import type { Libc } from '../../base/system/libc.ts'
+import { type ControlGroup, taskLimit } from './control-group.ts'
+import { GONE_WAIT_MS, sendKill } from './kill.ts'
+import { listDescendants, listGroup, type ProcessTotals, readUsage, sumUsage } from './process-tree.ts'
 
 export type { ProcessTotals }
 

@@ -5,10 +5,10 @@
 
 import { openSync, readdirSync, readSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
-import { usesLinux } from '../../base/system/platform.js'
-import { withFd } from '../../base/util/files.js'
-import { orElse } from '../../base/util/thrown.js'
-import { withSpareDescriptor } from './spare-descriptor.js'
+import { usesLinux } from '../../base/system/platform.ts'
+import { withFd } from '../../base/util/files.ts'
+import { orElse } from '../../base/util/thrown.ts'
+import { withSpareDescriptor } from './spare-descriptor.ts'
 
 /** Linux gives CPU times in /proc in units of USER_HZ, which is 100 on every architecture that Node runs on. */
 const TICKS_PER_SECOND = 100

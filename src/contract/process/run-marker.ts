@@ -1,12 +1,12 @@
 import { closeSync, constants, openSync, readFileSync, readlinkSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { withFd } from '../../base/util/files.js'
-import { orElse } from '../../base/util/thrown.js'
-import { openOwnFile } from '../log-files.js'
-import { GONE_WAIT_MS, sendKill } from './kill.js'
-import { ProcessGroup } from './process-group.js'
-import { canReadProcesses, listGroup, readUsage } from './process-tree.js'
+import { withFd } from '../../base/util/files.ts'
+import { orElse } from '../../base/util/thrown.ts'
+import { openOwnFile } from '../log-files.ts'
+import { GONE_WAIT_MS, sendKill } from './kill.ts'
+import { ProcessGroup } from './process-group.ts'
+import { canReadProcesses, listGroup, readUsage } from './process-tree.ts'
 
 const LENGTH = 100
 /** The contract's own shells may have changed these variables. */

@@ -1,5 +1,5 @@
 import { closeSync, openSync } from 'node:fs'
-import { errorCodeOf, orElse } from '../../base/util/thrown.js'
+import { errorCodeOf, orElse } from '../../base/util/thrown.ts'
 
 /** Null before the first use, and while it cannot be reopened. */
 let spare: number | null = null

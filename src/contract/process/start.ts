@@ -1,8 +1,8 @@
 /** Spawns a child process without Node.js's child_process, waits for its exit, and decodes exit statuses. */
 
 import { constants } from 'node:os'
-import type { BoundLibc, Libc } from '../../base/system/libc.js'
-import type { Command } from './command.js'
+import type { BoundLibc, Libc } from '../../base/system/libc.ts'
+import type { Command } from './command.ts'
 
 export interface Exit {
   exitCode: number | null

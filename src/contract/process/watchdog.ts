@@ -1,7 +1,7 @@
 import { availableParallelism } from 'node:os'
-import type { ContractLimits } from '../limits.js'
-import type { Processes } from './process-group.js'
-import { weighMemory } from './process-tree.js'
+import type { ContractLimits } from '../limits.ts'
+import type { Processes } from './process-group.ts'
+import { weighMemory } from './process-tree.ts'
 
 /** Most executions are over before the first poll. */
 const FIRST_POLL_MS = 15

@@ -5,13 +5,13 @@
  * program is untrusted, so the parser enforces the output limits.
  */
 
-import { checkEvents, EVENT_LIMITS, TOO_MANY_EVENT_BYTES } from '../../base/codec/events/list.js'
-import type { PublicKey, UserOutput } from '../../base/model/index.js'
-import { WIRE, wireOf, YOUNG_LEDGERS } from '../../base/model/wire.js'
-import type { ContractLimits } from '../limits.js'
-import { takesEvents, takesPrivateEvents, withEvents } from '../run/events.js'
-import type { Execution } from '../types.js'
-import { WRITE_LIMITS } from './writes.js'
+import { checkEvents, EVENT_LIMITS, TOO_MANY_EVENT_BYTES } from '../../base/codec/events/list.ts'
+import type { PublicKey, UserOutput } from '../../base/model/index.ts'
+import { WIRE, wireOf, YOUNG_LEDGERS } from '../../base/model/wire.ts'
+import type { ContractLimits } from '../limits.ts'
+import { takesEvents, takesPrivateEvents, withEvents } from '../run/events.ts'
+import type { Execution } from '../types.ts'
+import { WRITE_LIMITS } from './writes.ts'
 
 const HEAD = /^(?:output ([0-9a-f]{64})|(party|write|sqlite|events|undo|done) -) (0|[1-9]\d{0,14})\n/
 /** No head that fits the pattern is longer. */

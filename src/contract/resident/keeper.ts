@@ -6,18 +6,18 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import { ASKS_FOR_DISK } from '../../base/model/close-watch.js'
-import { setActiveTimeout } from '../../base/util/active-clock.js'
-import { specOf } from '../fdlist/run.js'
-import { adapterOf } from '../run/agreed-world.js'
-import { emptyRoom, fitsMemory, hasRoom, withCloseWatch } from '../run/read-room.js'
-import type { RunContext } from '../run/types.js'
-import type { StartSpec } from '../start/types.js'
-import type { ReadRoom } from '../types.js'
-import { headOf } from './frames.js'
-import { lifetimeOf, periodOf } from './lifetime.js'
-import { ResidentProcess } from './process.js'
-import { asShutdown, DONE } from './supervised.js'
+import { ASKS_FOR_DISK } from '../../base/model/close-watch.ts'
+import { setActiveTimeout } from '../../base/util/active-clock.ts'
+import { specOf } from '../fdlist/run.ts'
+import { adapterOf } from '../run/agreed-world.ts'
+import { emptyRoom, fitsMemory, hasRoom, withCloseWatch } from '../run/read-room.ts'
+import type { RunContext } from '../run/types.ts'
+import type { StartSpec } from '../start/types.ts'
+import type { ReadRoom } from '../types.ts'
+import { headOf } from './frames.ts'
+import { lifetimeOf, periodOf } from './lifetime.ts'
+import { ResidentProcess } from './process.ts'
+import { asShutdown, DONE } from './supervised.ts'
 
 /** An adapter gets this long to shut its server down gracefully. */
 const SHUTDOWN_MS = 6000

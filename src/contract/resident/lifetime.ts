@@ -3,8 +3,8 @@
  * diverged in memory thus converge again, without a message and without anything that a Byzantine node could trigger.
  */
 
-import type { ConsensusConfig } from '../../base/model/index.js'
-import { WIRE, wireOf } from '../../base/model/wire.js'
+import type { ConsensusConfig } from '../../base/model/index.ts'
+import { WIRE, wireOf } from '../../base/model/wire.ts'
 
 const LIFETIME_MS = 5 * 60_000
 /**

@@ -1,9 +1,9 @@
 /** Detects a resident program that could change the state unnoticed through mmap. Such a program is not kept alive. */
 
 import { openSync, readFileSync } from 'node:fs'
-import { lacksSharedWritableMapping } from '../../base/system/shared-mappings.js'
-import { withFd } from '../../base/util/files.js'
-import { errorCodeOf } from '../../base/util/thrown.js'
+import { lacksSharedWritableMapping } from '../../base/system/shared-mappings.ts'
+import { withFd } from '../../base/util/files.ts'
+import { errorCodeOf } from '../../base/util/thrown.ts'
 
 const WRITABLE_AND_SHARED = /^\S+ .w.s .*\/state\//m
 const BUT_NO_INDEX = /^\S+ .w.s .*\/state\/.*(?<!-shm)$/m

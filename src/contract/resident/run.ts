@@ -10,16 +10,16 @@
  */
 
 import { Writable } from 'node:stream'
-import type { WrittenFile } from '../../base/system/file-writes.js'
-import { checkExit } from '../fdlist/run.js'
-import type { Exit } from '../process/start.js'
-import { adapterOf, needsCoordinatedRestart } from '../run/agreed-world.js'
-import type { RunContext, RunResult } from '../run/types.js'
-import { AnswerReader, encodeExecution, headOf, usersOfEach, WriteRoom } from './frames.js'
-import { ProcessKeeper, passWarnings } from './keeper.js'
-import { MARKS_FD, type ResidentProcess } from './process.js'
-import { asExecution, UNDO } from './supervised.js'
-import { applyWrites } from './writes.js'
+import type { WrittenFile } from '../../base/system/file-writes.ts'
+import { checkExit } from '../fdlist/run.ts'
+import type { Exit } from '../process/start.ts'
+import { adapterOf, needsCoordinatedRestart } from '../run/agreed-world.ts'
+import type { RunContext, RunResult } from '../run/types.ts'
+import { AnswerReader, encodeExecution, headOf, usersOfEach, WriteRoom } from './frames.ts'
+import { ProcessKeeper, passWarnings } from './keeper.ts'
+import { MARKS_FD, type ResidentProcess } from './process.ts'
+import { asExecution, UNDO } from './supervised.ts'
+import { applyWrites } from './writes.ts'
 
 const EARLY_EXIT = 'it exited without the frame "done": a resident program needs a current library, and must not exit'
 

@@ -3,13 +3,13 @@
  * this file presents one part of its life to the supervisor as if it were a whole program.
  */
 
-import { toError } from '../../base/util/thrown.js'
-import type { Exit } from '../process/start.js'
-import { adapterOf } from '../run/agreed-world.js'
-import type { RunContext } from '../run/types.js'
-import type { RunningContract } from '../start/types.js'
-import { type AnswerReader, FrameFault } from './frames.js'
-import type { ResidentProcess } from './process.js'
+import { toError } from '../../base/util/thrown.ts'
+import type { Exit } from '../process/start.ts'
+import { adapterOf } from '../run/agreed-world.ts'
+import type { RunContext } from '../run/types.ts'
+import type { RunningContract } from '../start/types.ts'
+import { type AnswerReader, FrameFault } from './frames.ts'
+import type { ResidentProcess } from './process.ts'
 
 export const DONE: Exit = { exitCode: 0, signal: null }
 /** The supervisor's failure when the program has sent an undo note. */

@@ -4,8 +4,8 @@
  */
 
 import { join } from 'node:path'
-import { type FileWrites, type WrittenFile, writeParts } from '../../base/system/file-writes.js'
-import { errorCodeOf } from '../../base/util/thrown.js'
+import { type FileWrites, type WrittenFile, writeParts } from '../../base/system/file-writes.ts'
+import { errorCodeOf } from '../../base/util/thrown.ts'
 
 /** These limits hold for all such frames of one execution together. */
 export const WRITE_LIMITS = { bytes: 64 * 1024 * 1024, frames: 16, parts: 65_536 }

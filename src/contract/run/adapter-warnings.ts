@@ -4,7 +4,7 @@
  */
 
 import type { Logger } from 'pino'
-import { selectLastWords } from './hints.js'
+import { selectLastWords } from './hints.ts'
 
 const WARNING = /^\[adapter\] Warning: (.{1,600})$/gm
 const FAILED_START = /^\[adapter\] The start fails: (.{1,600})$/m

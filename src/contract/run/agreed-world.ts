@@ -5,11 +5,11 @@
  * program runs without, and the operator is told why.
  */
 
-import { WIRE, wireOf, YOUNG_LEDGERS } from '../../base/model/wire.js'
-import type { StartSpec } from '../start/types.js'
-import type { Execution, RunnerOptions } from '../types.js'
-import type { RunTools } from './tools.js'
-import type { RunContext } from './types.js'
+import { WIRE, wireOf, YOUNG_LEDGERS } from '../../base/model/wire.ts'
+import type { StartSpec } from '../start/types.ts'
+import type { Execution, RunnerOptions } from '../types.ts'
+import type { RunTools } from './tools.ts'
+import type { RunContext } from './types.ts'
 
 const AGREED_DIR = '/hp-contract'
 

@@ -1,8 +1,8 @@
 /** Becomes close-watch.cjs, which the http adapter loads in its own process, because `fs.watch` reports no closes. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import type { CloseWatch } from '../../base/model/close-watch.js'
-import { IN, Inotify } from '../../base/system/inotify.js'
+import type { CloseWatch } from '../../base/model/close-watch.ts'
+import { IN, Inotify } from '../../base/system/inotify.ts'
 
 /** The node needs the user's watches more. */
 const WATCH_SHARE = 1 / 16

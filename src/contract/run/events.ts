@@ -1,9 +1,9 @@
 /** Decides whether an execution may emit events, and stores them among its outputs under a reserved key. */
 
-import type { UserOutput } from '../../base/model/index.js'
-import { EVENTS_KEY } from '../../base/model/reserved-keys.js'
-import { WIRE, wireOf } from '../../base/model/wire.js'
-import type { Execution } from '../types.js'
+import type { UserOutput } from '../../base/model/index.ts'
+import { EVENTS_KEY } from '../../base/model/reserved-keys.ts'
+import { WIRE, wireOf } from '../../base/model/wire.ts'
+import type { Execution } from '../types.ts'
 
 /** Ledgers of an earlier wire version have no events, and must give the same results when they are executed again. */
 export function takesEvents({ config }: Execution, isRead: boolean): boolean {

@@ -1,5 +1,5 @@
 /** Adds up the time of each job function in one execution, from the marks that `RequestClock` reads and samples. */
-import type { JobCost } from '../../base/model/jobs.js'
+import type { JobCost } from '../../base/model/jobs.ts'
 
 /** The program chooses the numbers, so their count needs a bound. */
 const FUNCTIONS_MAX = 1024

@@ -5,10 +5,10 @@
  * uses it only if the execution is discarded. That suspect is first a limit, with which the retry runs fewer jobs and no
  * request. Only a job that was discarded while it ran alone is blamed. See "Finding a bad job" in protocols/jobs.md.
  */
-import type { PublicKey } from '../../base/model/index.js'
-import { JOB_INDEXES } from '../../base/model/jobs.js'
-import type { RequestReport, StopCause } from '../../base/model/retry.js'
-import type { StoppedRequests } from '../types.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { JOB_INDEXES } from '../../base/model/jobs.ts'
+import type { RequestReport, StopCause } from '../../base/model/retry.ts'
+import type { StoppedRequests } from '../types.ts'
 
 /** A group may have eight stops. With this factor, five lead from a thousand jobs to one. */
 const FACTOR = 4

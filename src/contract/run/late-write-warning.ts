@@ -8,7 +8,7 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
-import type { Execution } from '../types.js'
+import type { Execution } from '../types.ts'
 
 /** By the name of the note's file. */
 const KINDS = {

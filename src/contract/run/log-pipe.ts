@@ -1,8 +1,8 @@
 import { readSync, writeSync } from 'node:fs'
 import { type OnReadOpts, Socket, type SocketConstructorOpts } from 'node:net'
-import type { BoundLibc } from '../../base/system/libc.js'
-import type { LogTimes } from '../log-times.js'
-import { closeQuietly } from '../temp-files.js'
+import type { BoundLibc } from '../../base/system/libc.ts'
+import type { LogTimes } from '../log-times.ts'
+import { closeQuietly } from '../temp-files.ts'
 
 /** The most that Linux gives to any user. A program that prints less never waits for the node. */
 const PIPE_BYTES = 1024 * 1024

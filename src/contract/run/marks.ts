@@ -17,16 +17,16 @@
  */
 
 import { fstatSync, readSync } from 'node:fs'
-import { RETRY_LIMITS } from '../../base/codec/limits.js'
-import type { Edition } from '../../base/compat/edition.js'
-import type { ConsensusConfig, PublicKey } from '../../base/model/index.js'
-import { isInJobRange, JOB_INDEXES, type JobReport, standsForJobs } from '../../base/model/jobs.js'
-import type { RequestReport, StopCause } from '../../base/model/retry.js'
-import { WIRE, wireOf } from '../../base/model/wire.js'
-import type { Execution, PartyVerdict } from '../types.js'
-import { JobMeter } from './job-meter.js'
-import { suspectAmongJobs } from './job-suspect.js'
-import { type LineActivity, SharedPause } from './shared-pause.js'
+import { RETRY_LIMITS } from '../../base/codec/limits.ts'
+import type { Edition } from '../../base/compat/edition.ts'
+import type { ConsensusConfig, PublicKey } from '../../base/model/index.ts'
+import { isInJobRange, JOB_INDEXES, type JobReport, standsForJobs } from '../../base/model/jobs.ts'
+import type { RequestReport, StopCause } from '../../base/model/retry.ts'
+import { WIRE, wireOf } from '../../base/model/wire.ts'
+import type { Execution, PartyVerdict } from '../types.ts'
+import { JobMeter } from './job-meter.ts'
+import { suspectAmongJobs } from './job-suspect.ts'
+import { type LineActivity, SharedPause } from './shared-pause.ts'
 
 /** The default budget. Whether it applies depends on a ledger's wire version, and is the same on all nodes. */
 const DEFAULT_MS = 2000

@@ -5,7 +5,7 @@
 
 import { opendirSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
-import { NODE_FOLDERS, OWN_MAX } from '../sandbox/layout.js'
+import { NODE_FOLDERS, OWN_MAX } from '../sandbox/layout.ts'
 
 /** Lists the entries of a node directory, except for the state and the node's folders. */
 export function listOwnFiles(dir: string): string[] {

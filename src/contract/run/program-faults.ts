@@ -6,8 +6,8 @@
  * Users' text gets into the log too, in an error or because the program prints it. So a library begins each such line
  * with the ledger's hash. That hash covers the ledger's inputs, and no user can know it when writing one.
  */
-import type { Hash } from '../../base/model/index.js'
-import type { ProgramFault } from '../../base/model/program-fault.js'
+import type { Hash } from '../../base/model/index.ts'
+import type { ProgramFault } from '../../base/model/program-fault.ts'
 
 /** What the libraries say in place of an error's own text, which they print before it. */
 const UNEXPECTED = 'the contract failed on this request'

@@ -1,5 +1,5 @@
-import type { StartSpec } from '../start/types.js'
-import { adapterOf } from './agreed-world.js'
+import type { StartSpec } from '../start/types.ts'
+import { adapterOf } from './agreed-world.ts'
 
 /** Returns the variables of contract.json. An adapter gets them packed, so that they steer only the program that it starts. */
 export function programVariables(program: { settings?: string[] | undefined }): Pick<StartSpec, 'programEnv'> {

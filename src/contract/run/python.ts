@@ -1,7 +1,7 @@
 /** The environment variables that make Python contracts deterministic. */
 
-import type { ConsensusConfig } from '../../base/model/index.js'
-import { WIRE, wireOf } from '../../base/model/wire.js'
+import type { ConsensusConfig } from '../../base/model/index.ts'
+import { WIRE, wireOf } from '../../base/model/wire.ts'
 
 /** Python's caches hold the times of their sources, so an import from the state would leave other files on every node. */
 export const NO_PYTHON_CACHES = { PYTHONDONTWRITEBYTECODE: '1' }

@@ -5,13 +5,13 @@
 import { chmodSync, existsSync, lstatSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { unlink } from 'node:fs/promises'
 import { join } from 'node:path'
-import { CLOSE_WATCH, MEMORY_WATCH } from '../../base/model/close-watch.js'
-import { findNativePackages } from '../../base/system/native-packages.js'
-import { PACKAGE_DIR } from '../../base/util/package.js'
-import type { View } from '../sandbox/layout.js'
-import type { StartSpec } from '../start/types.js'
-import type { Execution, ReadRoom, RunnerOptions } from '../types.js'
-import { adapterOf } from './agreed-world.js'
+import { CLOSE_WATCH, MEMORY_WATCH } from '../../base/model/close-watch.ts'
+import { findNativePackages } from '../../base/system/native-packages.ts'
+import { PACKAGE_DIR } from '../../base/util/package.ts'
+import type { View } from '../sandbox/layout.ts'
+import type { StartSpec } from '../start/types.ts'
+import type { Execution, ReadRoom, RunnerOptions } from '../types.ts'
+import { adapterOf } from './agreed-world.ts'
 
 /**
  * In this folder, the adapter leaves large responses for the node (src/adapters/http/response-spool.ts). It lies beside the

@@ -8,8 +8,8 @@
  * waits that recur with each request still count.
  */
 
-import type { PublicKey } from '../../base/model/index.js'
-import type { PartyLine } from '../party-line/party-line.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import type { PartyLine } from '../party-line/party-line.ts'
 
 /** `collect` pauses for a twentieth of its timeout, and the libraries wait at most 15 s in a ledger. */
 const PAUSE_MS_MAX = 750

@@ -1,5 +1,5 @@
-import type { Execution } from '../types.js'
-import { adapterOf } from './agreed-world.js'
+import type { Execution } from '../types.ts'
+import { adapterOf } from './agreed-world.ts'
 
 /**
  * Returns HP_TRIAL=1 for an adapter during the trial execution of a newly deployed program. An adapter normally starts

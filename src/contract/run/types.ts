@@ -1,11 +1,11 @@
 /** What `ContractRunner` passes to a contract interface (`fdlist`, `resident` or `hotpocket`), and gets back. */
 
-import type { PartyLine } from '../party-line/party-line.js'
-import type { StartSpec } from '../start/types.js'
-import type { Execution, ExecutionOutcome, RunnerOptions } from '../types.js'
-import type { RequestClock } from './marks.js'
-import type { Supervisor } from './supervisor.js'
-import type { RunTools } from './tools.js'
+import type { PartyLine } from '../party-line/party-line.ts'
+import type { StartSpec } from '../start/types.ts'
+import type { Execution, ExecutionOutcome, RunnerOptions } from '../types.ts'
+import type { RequestClock } from './marks.ts'
+import type { Supervisor } from './supervisor.ts'
+import type { RunTools } from './tools.ts'
 
 /** What an interface gets for one execution. */
 export interface RunContext {

@@ -4,8 +4,8 @@
  * process, passing the list of undone requests so that the program can treat them differently.
  */
 
-import type { PublicKey } from '../../base/model/index.js'
-import type { Execution, ExecutionOutcome, UndoneRequest } from '../types.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import type { Execution, ExecutionOutcome, UndoneRequest } from '../types.ts'
 
 /** An execution that the network has already agreed on is not timed, so only this bounds its runs. */
 const UNDONE_MAX = 4096

@@ -6,11 +6,11 @@
 import { execFile } from 'node:child_process'
 import { statSync } from 'node:fs'
 import { promisify } from 'node:util'
-import { findInPath } from '../../base/util/executable.js'
-import { findRemedy } from '../errors.js'
-import { adviseOnNamespaces } from './namespace-remedy.js'
-import { CONTRACT_ID, CONTRACT_NAME } from './own-settings.js'
-import type { StartMethod } from './types.js'
+import { findInPath } from '../../base/util/executable.ts'
+import { findRemedy } from '../errors.ts'
+import { adviseOnNamespaces } from './namespace-remedy.ts'
+import { CONTRACT_ID, CONTRACT_NAME } from './own-settings.ts'
+import type { StartMethod } from './types.ts'
 
 const VERSION_WAIT_MS = 5_000
 /** From this version on, --json-status-fd tells whether the program was started. */

@@ -1,6 +1,6 @@
 import { closeSync, constants, fchmodSync, fstatSync, openSync } from 'node:fs'
-import type { BoundLibc } from '../../base/system/libc.js'
-import { SANDBOX_DEVICES } from './layout.js'
+import type { BoundLibc } from '../../base/system/libc.ts'
+import { SANDBOX_DEVICES } from './layout.ts'
 
 /**
  * Restores the permissions of devices such as /dev/null after an execution. A device cannot be mounted read-only and

@@ -4,8 +4,8 @@
  */
 
 import { dirname, join, normalize } from 'node:path'
-import { isWithin } from '../../base/util/is-within.js'
-import { NODE_FOLDERS } from './layout.js'
+import { isWithin } from '../../base/util/is-within.ts'
+import { NODE_FOLDERS } from './layout.ts'
 
 /** How the C library, shells and the common runtimes word these errors. */
 const NO_FILE = /no such file|not found|ENOENT|cannot find|cannot open|can't open/i

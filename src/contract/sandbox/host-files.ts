@@ -5,9 +5,9 @@
  */
 
 import { readdirSync, realpathSync, statSync } from 'node:fs'
-import { countPathChanges, watchPath } from '../../base/system/path-watch.js'
-import { orElse } from '../../base/util/thrown.js'
-import { kindOf } from './system-paths.js'
+import { countPathChanges, watchPath } from '../../base/system/path-watch.ts'
+import { orElse } from '../../base/util/thrown.ts'
+import { kindOf } from './system-paths.ts'
 
 type Question = (path: string) => string | null
 

@@ -1,12 +1,12 @@
 /** Assembles the command line and the descriptors for one run of bubblewrap, and reads the status that it reports. */
 
-import type { Command } from '../process/command.js'
-import { type Exit, readShellCode } from '../process/start.js'
-import { closeQuietly, readWhole, type TempFiles } from '../temp-files.js'
-import { type BwrapFacts, namespaceArguments } from './bwrap.js'
-import type { Layout } from './layout.js'
-import { ownSettings } from './own-settings.js'
-import type { StartMethod } from './types.js'
+import type { Command } from '../process/command.ts'
+import { type Exit, readShellCode } from '../process/start.ts'
+import { closeQuietly, readWhole, type TempFiles } from '../temp-files.ts'
+import { type BwrapFacts, namespaceArguments } from './bwrap.ts'
+import type { Layout } from './layout.ts'
+import { ownSettings } from './own-settings.ts'
+import type { StartMethod } from './types.ts'
 
 export interface LaunchOptions {
   bwrap: BwrapFacts

@@ -8,9 +8,9 @@
  */
 
 import { basename, dirname, join, relative, sep } from 'node:path'
-import { isWithin } from '../../base/util/is-within.js'
-import { HostFiles, realPathOrNull } from './host-files.js'
-import { isInSystem } from './system-paths.js'
+import { isWithin } from '../../base/util/is-within.ts'
+import { HostFiles, realPathOrNull } from './host-files.ts'
+import { isInSystem } from './system-paths.ts'
 
 /** These folders of a node directory belong to the node. */
 export const NODE_FOLDERS: readonly string[] = ['cfg', 'hist', 'log']

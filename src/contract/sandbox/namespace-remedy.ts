@@ -1,7 +1,7 @@
 /** What an operator must do on this machine, after the system has refused bubblewrap its namespaces. */
 
 import { existsSync, readFileSync } from 'node:fs'
-import { orElse } from '../../base/util/thrown.js'
+import { orElse } from '../../base/util/thrown.ts'
 
 /** What the machine shows of the causes. A setting that it lacks is null. */
 export interface NamespaceFacts {

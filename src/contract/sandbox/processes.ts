@@ -1,12 +1,12 @@
 import { setTimeout as delay, setImmediate as immediate } from 'node:timers/promises'
-import { measureDisk } from '../../base/system/disk-room.js'
-import type { BoundLibc } from '../../base/system/libc.js'
-import { type ControlGroup, taskLimit } from '../process/control-group.js'
-import { GONE_WAIT_MS, sendKill } from '../process/kill.js'
-import { type Processes, type ProcessTotals, sumWithin } from '../process/process-group.js'
-import { countNeighbours, listDescendants, type ProcessUsage, readUsage, sumUsage } from '../process/process-tree.js'
-import type { SandboxLaunch } from './launch.js'
-import { countSupervisors } from './types.js'
+import { measureDisk } from '../../base/system/disk-room.ts'
+import type { BoundLibc } from '../../base/system/libc.ts'
+import { type ControlGroup, taskLimit } from '../process/control-group.ts'
+import { GONE_WAIT_MS, sendKill } from '../process/kill.ts'
+import { type Processes, type ProcessTotals, sumWithin } from '../process/process-group.ts'
+import { countNeighbours, listDescendants, type ProcessUsage, readUsage, sumUsage } from '../process/process-tree.ts'
+import type { SandboxLaunch } from './launch.ts'
+import { countSupervisors } from './types.ts'
 
 const QUICK_POLLS = 20
 const TMP_BYTES_PER_FILE = 4096

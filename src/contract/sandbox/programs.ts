@@ -5,10 +5,10 @@
 
 import { openSync, readSync, realpathSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
-import { findInPath, isExecutable } from '../../base/util/executable.js'
-import { withFd } from '../../base/util/files.js'
-import { isWithin } from '../../base/util/is-within.js'
-import { orElse } from '../../base/util/thrown.js'
+import { findInPath, isExecutable } from '../../base/util/executable.ts'
+import { withFd } from '../../base/util/files.ts'
+import { isWithin } from '../../base/util/is-within.ts'
+import { orElse } from '../../base/util/thrown.ts'
 
 const SHEBANG_BYTES = 256
 /** A script's interpreter may be a script. */

@@ -6,12 +6,12 @@
 import { readFileSync, readlinkSync, statSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path'
-import { isExecutable } from '../../base/util/executable.js'
-import { isWithin } from '../../base/util/is-within.js'
-import { orElse } from '../../base/util/thrown.js'
-import { realPathOrNull } from './host-files.js'
-import { isInState, STEPS_BACK } from './programs.js'
-import { isShownToAll, kindOf } from './system-paths.js'
+import { isExecutable } from '../../base/util/executable.ts'
+import { isWithin } from '../../base/util/is-within.ts'
+import { orElse } from '../../base/util/thrown.ts'
+import { realPathOrNull } from './host-files.ts'
+import { isInState, STEPS_BACK } from './programs.ts'
+import { isShownToAll, kindOf } from './system-paths.ts'
 
 /** Linux follows no more symlinks in one path. */
 const LINKS_MAX = 40

@@ -1,8 +1,8 @@
 /** The host's system folders and the files of /etc that every sandbox mounts read-only. */
 
 import { lstatSync, readdirSync, readlinkSync } from 'node:fs'
-import { isWithin } from '../../base/util/is-within.js'
-import { orElse } from '../../base/util/thrown.js'
+import { isWithin } from '../../base/util/is-within.ts'
+import { orElse } from '../../base/util/thrown.ts'
 
 /** The folders of programs and libraries. On many systems the others are symlinks into /usr. */
 const SYSTEM = ['/usr', '/bin', '/sbin', '/lib', '/lib32', '/lib64', '/libx32', '/nix/store', '/gnu/store']

@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { orElse } from '../../base/util/thrown.js'
+import { orElse } from '../../base/util/thrown.ts'
 
 const SKIPS_MAX = 63
 

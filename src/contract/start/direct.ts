@@ -1,10 +1,10 @@
-import { ContractError } from '../errors.js'
-import { buildCommand, type Command, enterGroups, openFilesLimit, resourceLimits } from '../process/command.js'
-import { type Processes, ProcessGroup } from '../process/process-group.js'
-import { type Exit, type StartedProcess, startProcess } from '../process/start.js'
-import type { SandboxLaunch } from '../sandbox/launch.js'
-import { SandboxProcesses } from '../sandbox/processes.js'
-import { environmentOf, type RecordProcess, type RunningContract, type StartSpec, type StartTools } from './types.js'
+import { ContractError } from '../errors.ts'
+import { buildCommand, type Command, enterGroups, openFilesLimit, resourceLimits } from '../process/command.ts'
+import { type Processes, ProcessGroup } from '../process/process-group.ts'
+import { type Exit, type StartedProcess, startProcess } from '../process/start.ts'
+import type { SandboxLaunch } from '../sandbox/launch.ts'
+import { SandboxProcesses } from '../sandbox/processes.ts'
+import { environmentOf, type RecordProcess, type RunningContract, type StartSpec, type StartTools } from './types.ts'
 
 /**
  * Starts a contract on a machine that cannot run the launcher. A shell sets the limits, and bwrap makes a sandbox for

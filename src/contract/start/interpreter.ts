@@ -5,10 +5,10 @@
  */
 
 import { basename, join } from 'node:path'
-import { isWithin } from '../../base/util/is-within.js'
-import { interpreterOf, isInState } from '../sandbox/programs.js'
-import { isInSystem } from '../sandbox/system-paths.js'
-import { environmentOf, type StartSpec } from './types.js'
+import { isWithin } from '../../base/util/is-within.ts'
+import { interpreterOf, isInState } from '../sandbox/programs.ts'
+import { isInSystem } from '../sandbox/system-paths.ts'
+import { environmentOf, type StartSpec } from './types.ts'
 
 export interface InterpreterStart {
   /** The arguments of the first program, after the kernel has applied a shebang line. */

@@ -4,8 +4,8 @@
  * different machines.
  */
 
-import { type BoundLibc, hasCalls } from '../../base/system/libc.js'
-import { readNativeProgram } from '../../base/system/native-programs.js'
+import { type BoundLibc, hasCalls } from '../../base/system/libc.ts'
+import { readNativeProgram } from '../../base/system/native-programs.ts'
 
 /** A machine that `check` simulates. src/cli/debug/check/world.ts explains most fields. */
 export interface SimulatedMachine {

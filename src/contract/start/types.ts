@@ -1,15 +1,15 @@
 /** The types between the code that decides what to start and the code that starts it. */
 
-import type { BoundLibc } from '../../base/system/libc.js'
-import type { ContractLimits } from '../limits.js'
-import type { PosixFallback } from '../posix-fallback/posix-fallback.js'
-import type { ControlGroup } from '../process/control-group.js'
-import type { Processes } from '../process/process-group.js'
-import type { Exit } from '../process/start.js'
-import type { View } from '../sandbox/layout.js'
-import type { Sandbox } from '../sandbox/sandbox.js'
-import type { TempFiles } from '../temp-files.js'
-import type { Tracing } from './tracer.js'
+import type { BoundLibc } from '../../base/system/libc.ts'
+import type { ContractLimits } from '../limits.ts'
+import type { PosixFallback } from '../posix-fallback/posix-fallback.ts'
+import type { ControlGroup } from '../process/control-group.ts'
+import type { Processes } from '../process/process-group.ts'
+import type { Exit } from '../process/start.ts'
+import type { View } from '../sandbox/layout.ts'
+import type { Sandbox } from '../sandbox/sandbox.ts'
+import type { TempFiles } from '../temp-files.ts'
+import type { Tracing } from './tracer.ts'
 
 /** Everything that defines a start, except for the descriptors. */
 export interface StartSpec {

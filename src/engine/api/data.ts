@@ -1,9 +1,9 @@
 /** The values and callbacks that cross the interface in engine.ts. */
 
-import type { Hash, Ledger, ProposalUser, PublicKey, UserOutput } from '../../base/model/index.js'
-import type { UserNotice } from '../../base/model/user-notice.js'
-import type { DirNode } from '../../storage/state/index.js'
-import type { InputSource } from '../mempool/types.js'
+import type { Hash, Ledger, ProposalUser, PublicKey, UserOutput } from '../../base/model/index.ts'
+import type { UserNotice } from '../../base/model/user-notice.ts'
+import type { DirNode } from '../../storage/state/index.ts'
+import type { InputSource } from '../mempool/types.ts'
 
 // Inputs
 

@@ -14,7 +14,7 @@
  */
 
 import type { Logger } from 'pino'
-import type { Signer } from '../../base/crypto/index.js'
+import type { Signer } from '../../base/crypto/index.ts'
 import type {
   BatchOffer,
   Certificate,
@@ -25,16 +25,16 @@ import type {
   Ledger,
   PublicKey,
   UserOutput
-} from '../../base/model/index.js'
-import type { NodeConfig } from '../../config/index.js'
-import type { Execution } from '../../contract/index.js'
-import type { Network } from '../../network/index.js'
-import type { ConfigDates, SharedLedgers } from '../../storage/ledger/index.js'
-import type { DirNode, SharedState, StateDiff } from '../../storage/state/index.js'
-import type { Lifecycle } from '../lifecycle/lifecycle.js'
-import type { InputSource, QueueAdmission } from '../mempool/types.js'
-import type { RecordedAnswers } from '../run/ledger-requests.js'
-import type { Run } from '../run/run.js'
+} from '../../base/model/index.ts'
+import type { NodeConfig } from '../../config/index.ts'
+import type { Execution } from '../../contract/index.ts'
+import type { Network } from '../../network/index.ts'
+import type { ConfigDates, SharedLedgers } from '../../storage/ledger/index.ts'
+import type { DirNode, SharedState, StateDiff } from '../../storage/state/index.ts'
+import type { Lifecycle } from '../lifecycle/lifecycle.ts'
+import type { InputSource, QueueAdmission } from '../mempool/types.ts'
+import type { RecordedAnswers } from '../run/ledger-requests.ts'
+import type { Run } from '../run/run.ts'
 import type {
   BatchEvents,
   BatchStatus,
@@ -49,8 +49,8 @@ import type {
   StateReaders,
   UnfinishedWork,
   ValidatorsClock
-} from './data.js'
-import type { EngineObserver, EngineStatus } from './status.js'
+} from './data.ts'
+import type { EngineObserver, EngineStatus } from './status.ts'
 
 export interface Engine {
   // Submit inputs. Each waits in the mempool until a ledger takes it. An observer forwards it to a validator.

@@ -3,18 +3,18 @@
  * Each field is computed when it is read, so it is always current, and a request pays only for the fields that it uses.
  */
 
-import type { Equivocation } from '../../base/codec/equivocation.js'
-import type { Agreement, DifferenceStatus } from '../../base/model/differences.js'
-import type { Hash, LastExecution, PublicKey } from '../../base/model/index.js'
-import type { LagStatus } from '../../base/model/lag.js'
-import type { FileLoss } from '../../base/system/watched-file.js'
-import type { AbstentionReason } from '../../consensus/abstention.js'
-import type { ContractRunner } from '../../contract/index.js'
-import type { NonVotingReason } from '../../network/index.js'
-import type { Hole } from '../../storage/ledger/index.js'
-import type { SyncProgress } from '../../storage/state/index.js'
-import type { Holdings } from '../peers/holdings.js'
-import type { StateVersion } from './data.js'
+import type { Equivocation } from '../../base/codec/equivocation.ts'
+import type { Agreement, DifferenceStatus } from '../../base/model/differences.ts'
+import type { Hash, LastExecution, PublicKey } from '../../base/model/index.ts'
+import type { LagStatus } from '../../base/model/lag.ts'
+import type { FileLoss } from '../../base/system/watched-file.ts'
+import type { AbstentionReason } from '../../consensus/abstention.ts'
+import type { ContractRunner } from '../../contract/index.ts'
+import type { NonVotingReason } from '../../network/index.ts'
+import type { Hole } from '../../storage/ledger/index.ts'
+import type { SyncProgress } from '../../storage/state/index.ts'
+import type { Holdings } from '../peers/holdings.ts'
+import type { StateVersion } from './data.ts'
 
 export type EngineStatus = Readonly<EngineFacts> & EngineQueries
 

@@ -1,5 +1,5 @@
 import { statSync } from 'node:fs'
-import { NodeError } from '../../base/util/node-error.js'
+import { NodeError } from '../../base/util/node-error.ts'
 
 const POLL_MS = 2000
 

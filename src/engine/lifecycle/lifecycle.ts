@@ -6,11 +6,11 @@
 
 import { setMaxListeners } from 'node:events'
 import type { Logger } from 'pino'
-import { NodeError } from '../../base/util/node-error.js'
-import { isDiskFull, toError } from '../../base/util/thrown.js'
-import { LedgerStoreError } from '../../storage/ledger/index.js'
-import { diskFullError } from '../../storage/state/index.js'
-import { DirectoryWatch } from './directory-watch.js'
+import { NodeError } from '../../base/util/node-error.ts'
+import { isDiskFull, toError } from '../../base/util/thrown.ts'
+import { LedgerStoreError } from '../../storage/ledger/index.ts'
+import { diskFullError } from '../../storage/state/index.ts'
+import { DirectoryWatch } from './directory-watch.ts'
 
 export class Lifecycle {
   /** Resolves with null after `stop`. Resolves with an error when the node must end; the owner then calls `stop`. */

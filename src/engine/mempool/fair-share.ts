@@ -2,8 +2,8 @@
  * The per-user and total quotas that `PendingInputs` applies when it selects inputs for a proposal. Inputs that expire
  * within a few ledgers are exempt.
  */
-import { requestsIn, rulesOf } from '../../base/model/inputs/index.js'
-import type { PendingInput } from './types.js'
+import { requestsIn, rulesOf } from '../../base/model/inputs/index.ts'
+import type { PendingInput } from './types.ts'
 
 /**
  * Limits what a proposal takes beyond each user's first input, while several users send. A fuller ledger takes longer,

@@ -2,8 +2,8 @@
  * The ways in which an input leaves `PendingInputs`, and the watchers that are notified of it. Each user protocol
  * registers a watcher, which translates the outcome into that protocol's messages.
  */
-import type { InputKind } from '../../base/model/index.js'
-import type { PendingInput } from './types.js'
+import type { InputKind } from '../../base/model/index.ts'
+import type { PendingInput } from './types.ts'
 
 /** Every queued input gets exactly one of these. */
 export type InputOutcome =

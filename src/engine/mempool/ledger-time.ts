@@ -10,10 +10,10 @@
  * For example, with four validators, a node that alone has users proposes 2 s of requests. If all are busy, each
  * proposes 0.5 s.
  */
-import { REQUEST_BATCH } from '../../base/codec/request-batch.js'
-import type { ConsensusConfig, PublicKey } from '../../base/model/index.js'
-import { COST_LIMITS, type CostBook, type Spent } from '../../base/util/rates/cost-book.js'
-import { type Clocks, OwnTime } from './own-time.js'
+import { REQUEST_BATCH } from '../../base/codec/request-batch.ts'
+import type { ConsensusConfig, PublicKey } from '../../base/model/index.ts'
+import { COST_LIMITS, type CostBook, type Spent } from '../../base/util/rates/cost-book.ts'
+import { type Clocks, OwnTime } from './own-time.ts'
 
 /** The time that the requests of a ledger should take under load, if consensus is quick, and at most. */
 const LEDGER_MS = { usual: 2000, most: 4000 }

@@ -12,11 +12,11 @@
  * See "Load" in protocols/retries.md.
  */
 
-import type { Input, PublicKey } from '../../base/model/index.js'
-import { BoundedMap } from '../../base/util/collections/index.js'
-import type { CostBook, Pool } from '../../base/util/rates/cost-book.js'
-import { OriginShares } from '../../base/util/rates/origin-shares.js'
-import type { LedgerTime } from './ledger-time.js'
+import type { Input, PublicKey } from '../../base/model/index.ts'
+import { BoundedMap } from '../../base/util/collections/index.ts'
+import type { CostBook, Pool } from '../../base/util/rates/cost-book.ts'
+import { OriginShares } from '../../base/util/rates/origin-shares.ts'
+import type { LedgerTime } from './ledger-time.ts'
 
 /** An address may hold this many times what is still free. Alone, it reaches that bound at four fifths of a queue. */
 const ORIGIN_FACTOR = 4

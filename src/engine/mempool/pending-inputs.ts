@@ -26,19 +26,19 @@
  * If the ledger includes another validator's proposal instead, all four stay queued and are offered again.
  */
 
-import { inputIdOf } from '../../base/codec/input-id.js'
-import type { Hash, ProposalUser, PublicKey } from '../../base/model/index.js'
-import { hasSession, requestsIn, rulesOf } from '../../base/model/inputs/index.js'
-import { CostBook } from '../../base/util/rates/cost-book.js'
-import { createShareFilter, FAIR_SHARE, type FairShare } from './fair-share.js'
-import { type InputOutcome, InputWatchers } from './input-outcomes.js'
-import { LedgerTime } from './ledger-time.js'
-import { DEFAULT_PENDING_LIMITS, type PendingLimits } from './limits.js'
-import { eventLoopActiveMs } from './own-time.js'
-import { PipeliningThrottle } from './pipelining-throttle.js'
-import { StableUserList } from './stable-user-list.js'
-import type { ClosedInput, InputSource, PendingInput, QueueAdmission, Selection } from './types.js'
-import { type Entry, inputsOfOldestSession, oldestSessionOf, type Session, type UserQueue } from './user-queue.js'
+import { inputIdOf } from '../../base/codec/input-id.ts'
+import type { Hash, ProposalUser, PublicKey } from '../../base/model/index.ts'
+import { hasSession, requestsIn, rulesOf } from '../../base/model/inputs/index.ts'
+import { CostBook } from '../../base/util/rates/cost-book.ts'
+import { createShareFilter, FAIR_SHARE, type FairShare } from './fair-share.ts'
+import { type InputOutcome, InputWatchers } from './input-outcomes.ts'
+import { LedgerTime } from './ledger-time.ts'
+import { DEFAULT_PENDING_LIMITS, type PendingLimits } from './limits.ts'
+import { eventLoopActiveMs } from './own-time.ts'
+import { PipeliningThrottle } from './pipelining-throttle.ts'
+import { StableUserList } from './stable-user-list.ts'
+import type { ClosedInput, InputSource, PendingInput, QueueAdmission, Selection } from './types.ts'
+import { type Entry, inputsOfOldestSession, oldestSessionOf, type Session, type UserQueue } from './user-queue.ts'
 
 /** The fair share grows by this factor while no user waits for answers. */
 const PIPELINED_FACTOR = 8

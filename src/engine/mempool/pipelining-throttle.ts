@@ -1,5 +1,5 @@
-import type { PublicKey } from '../../base/model/index.js'
-import { TimeShare } from '../../base/util/rates/time-share.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { TimeShare } from '../../base/util/rates/time-share.ts'
 
 /** A user counts as a sender for this many ledgers after their last input. */
 const REMEMBERED_LEDGERS = 64

@@ -1,4 +1,4 @@
-import type { ProposalUser, PublicKey } from '../../base/model/index.js'
+import type { ProposalUser, PublicKey } from '../../base/model/index.ts'
 
 /** Idle users who connect or leave change the list at most this often. */
 const REFRESH_MS = 1000

@@ -1,4 +1,4 @@
-import type { Hash, Input, InputKind, ProposalUser, PublicKey, UserProof } from '../../base/model/index.js'
+import type { Hash, Input, InputKind, ProposalUser, PublicKey, UserProof } from '../../base/model/index.ts'
 
 /** Where an input comes from. */
 export interface InputSource {

@@ -1,8 +1,8 @@
 /** The queue of one user's inputs within `PendingInputs`, whose opening comment defines the terms. */
 
-import type { UserProof } from '../../base/model/index.js'
-import { rulesOf } from '../../base/model/inputs/index.js'
-import type { PendingInput } from './types.js'
+import type { UserProof } from '../../base/model/index.ts'
+import { rulesOf } from '../../base/model/inputs/index.ts'
+import type { PendingInput } from './types.ts'
 
 export interface Session {
   sessionId: string

@@ -6,8 +6,8 @@
  * find the recovery that separates two nodes (a "gap"), and tell the operator what to do about it.
  */
 
-import type { Hash } from '../../base/model/index.js'
-import type { SelfDescription } from '../../network/index.js'
+import type { Hash } from '../../base/model/index.ts'
+import type { SelfDescription } from '../../network/index.ts'
 
 export type Standing = Pick<SelfDescription, 'seq' | 'recoveries'>
 

@@ -3,10 +3,10 @@
  * it, summarize it for the handshake with peers, and compare the stored one with hp.cfg.
  */
 
-import { configHashOf } from '../../base/codec/index.js'
-import { taggedHash } from '../../base/crypto/index.js'
-import type { ConsensusConfig, Genesis, Hash } from '../../base/model/index.js'
-import type { SelfDescription } from '../../network/index.js'
+import { configHashOf } from '../../base/codec/index.ts'
+import { taggedHash } from '../../base/crypto/index.ts'
+import type { ConsensusConfig, Genesis, Hash } from '../../base/model/index.ts'
+import type { SelfDescription } from '../../network/index.ts'
 
 /** A node sends this description in its hello, so that a peer can explain how two networks differ. */
 export type NetworkDescription = Omit<SelfDescription, 'role' | 'seq' | 'lcl'>

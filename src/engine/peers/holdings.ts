@@ -3,12 +3,12 @@
  * It only tells the backfill what to await and whom to ask, and feeds the checks before a validator is removed.
  */
 
-import { CodecError, decodeCanonical } from '../../base/codec/index.js'
-import * as pb from '../../base/codec/pb/sync.js'
-import type { PublicKey } from '../../base/model/index.js'
-import type { NodeConfig } from '../../config/index.js'
-import { type Network, RequestError } from '../../network/index.js'
-import type { KeptRange, SharedLedgers } from '../../storage/ledger/index.js'
+import { CodecError, decodeCanonical } from '../../base/codec/index.ts'
+import * as pb from '../../base/codec/pb/sync.ts'
+import type { PublicKey } from '../../base/model/index.ts'
+import type { NodeConfig } from '../../config/index.ts'
+import { type Network, RequestError } from '../../network/index.ts'
+import type { KeptRange, SharedLedgers } from '../../storage/ledger/index.ts'
 
 const SERVICE = 'holdings'
 const VERSION = 2

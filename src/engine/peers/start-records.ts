@@ -6,18 +6,18 @@
  * base (the header that the node continues from), and the ledger after the base, which shows that the base was closed.
  */
 
-import { CodecError, encodeConsensusConfig, LIMITS } from '../../base/codec/index.js'
-import * as pb from '../../base/codec/pb/join.js'
-import { LedgersRequest } from '../../base/codec/pb/sync.js'
-import type { History } from '../../base/model/history.js'
-import type { ConsensusConfig } from '../../base/model/index.js'
-import { durationMs } from '../../base/util/duration.js'
-import { NodeError } from '../../base/util/node-error.js'
-import { optionsOf } from '../../network/fetch/fetch.js'
-import type { Turn } from '../../network/fetch/race.js'
-import { JOIN_SERVICES, SERVICES } from '../../network/fetch/service-names.js'
-import { type Network, RequestError } from '../../network/index.js'
-import { decodeLinkRecord, LINK_RECORD_BYTES } from '../../storage/ledger/index.js'
+import { CodecError, encodeConsensusConfig, LIMITS } from '../../base/codec/index.ts'
+import * as pb from '../../base/codec/pb/join.ts'
+import { LedgersRequest } from '../../base/codec/pb/sync.ts'
+import type { History } from '../../base/model/history.ts'
+import type { ConsensusConfig } from '../../base/model/index.ts'
+import { durationMs } from '../../base/util/duration.ts'
+import { NodeError } from '../../base/util/node-error.ts'
+import { optionsOf } from '../../network/fetch/fetch.ts'
+import type { Turn } from '../../network/fetch/race.ts'
+import { JOIN_SERVICES, SERVICES } from '../../network/fetch/service-names.ts'
+import { type Network, RequestError } from '../../network/index.ts'
+import { decodeLinkRecord, LINK_RECORD_BYTES } from '../../storage/ledger/index.ts'
 
 /** The limit is far above the number of config changes in any real network. */
 const START_RECORDS_MAX = 100_000

@@ -8,15 +8,15 @@
 
 import { join } from 'node:path'
 import type { Logger } from 'pino'
-import type { LevelFileGuard } from '../../base/leveldb/file-guard.js'
-import { RememberedFile } from '../../base/system/remembered-file.js'
-import type { FileLoss } from '../../base/system/watched-file.js'
-import { messageOf } from '../../base/util/thrown.js'
-import { contractPaths, type NodeConfig } from '../../config/index.js'
-import { genesisFileOf } from '../../storage/ledger/index.js'
-import { DirectoryWatch } from '../lifecycle/directory-watch.js'
-import type { Lifecycle } from '../lifecycle/lifecycle.js'
-import type { Disk } from './disk.js'
+import type { LevelFileGuard } from '../../base/leveldb/file-guard.ts'
+import { RememberedFile } from '../../base/system/remembered-file.ts'
+import type { FileLoss } from '../../base/system/watched-file.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import { contractPaths, type NodeConfig } from '../../config/index.ts'
+import { genesisFileOf } from '../../storage/ledger/index.ts'
+import { DirectoryWatch } from '../lifecycle/directory-watch.ts'
+import type { Lifecycle } from '../lifecycle/lifecycle.ts'
+import type { Disk } from './disk.ts'
 
 const POLL_MS = 1000
 const LOSSES_KEPT = 16

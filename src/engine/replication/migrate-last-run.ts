@@ -4,11 +4,11 @@
  */
 
 import { readFile, rm } from 'node:fs/promises'
-import { decodeOutputList, outputsRootOf } from '../../base/codec/index.js'
-import { blake3Hex } from '../../base/crypto/index.js'
-import type { SetAside } from '../../base/util/set-aside.js'
-import { errorCodeOf } from '../../base/util/thrown.js'
-import { type LedgerStore, orNull } from '../../storage/ledger/index.js'
+import { decodeOutputList, outputsRootOf } from '../../base/codec/index.ts'
+import { blake3Hex } from '../../base/crypto/index.ts'
+import type { SetAside } from '../../base/util/set-aside.ts'
+import { errorCodeOf } from '../../base/util/thrown.ts'
+import { type LedgerStore, orNull } from '../../storage/ledger/index.ts'
 
 /** Ledger hash, state root, checksum of both and the outputs, and the length of the outputs that follow. */
 const HEAD = /^([0-9a-f]{64}) ([0-9a-f]{64}) ([0-9a-f]{64}) (\d{10})\n$/

@@ -10,10 +10,10 @@
  * Whether a request has run depends only on ledgers, so a wrong estimate can fail a request, but never run it twice.
  */
 
-import type { ConsensusConfig, PublicKey } from '../../base/model/index.js'
-import { quorumOf } from '../../consensus/quorum.js'
-import type { Clock } from '../api/data.js'
-import { TOLERATED_OFFSET_MS } from '../api/data.js'
+import type { ConsensusConfig, PublicKey } from '../../base/model/index.ts'
+import { quorumOf } from '../../consensus/quorum.ts'
+import type { Clock } from '../api/data.ts'
+import { TOLERATED_OFFSET_MS } from '../api/data.ts'
 
 /** Each request asks for the time. */
 const KEPT_MS = 250

@@ -4,9 +4,9 @@
  * Their `FlowControl` also throttles for a validator that reports a backlog. No rule of consensus reads them.
  */
 
-import type { History } from '../../base/model/history.js'
-import type { Network, NonVotingReason } from '../../network/index.js'
-import type { EngineStatus } from '../api/status.js'
+import type { History } from '../../base/model/history.ts'
+import type { Network, NonVotingReason } from '../../network/index.ts'
+import type { EngineStatus } from '../api/status.ts'
 
 const POLL_MS = 1000
 /** `join` of release 0.12 wrote this into every observer's hp.cfg, so it is no operator's choice for a validator. */

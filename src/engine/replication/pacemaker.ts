@@ -14,15 +14,15 @@
  * - Observers cost nothing to create, so all of them share a small budget, unless the operator wants them as validators.
  */
 
-import type { ConfigApproval, Ledger, PublicKey } from '../../base/model/index.js'
-import { BRISK_ROUNDTIME_MS, isQuiet } from '../../base/model/pace.js'
-import { TokenBucket } from '../../base/util/rates/token-bucket.js'
-import { isAbstentionCause } from '../../consensus/abstention.js'
-import type { PeerInfo } from '../../network/index.js'
-import type { LedgerListener } from '../api/engine.js'
-import type { CloseTimes } from './close-times.js'
-import type { Chain } from './driver/chain.js'
-import type { ConsensusDriver } from './driver/consensus-driver.js'
+import type { ConfigApproval, Ledger, PublicKey } from '../../base/model/index.ts'
+import { BRISK_ROUNDTIME_MS, isQuiet } from '../../base/model/pace.ts'
+import { TokenBucket } from '../../base/util/rates/token-bucket.ts'
+import { isAbstentionCause } from '../../consensus/abstention.ts'
+import type { PeerInfo } from '../../network/index.ts'
+import type { LedgerListener } from '../api/engine.ts'
+import type { CloseTimes } from './close-times.ts'
+import type { Chain } from './driver/chain.ts'
+import type { ConsensusDriver } from './driver/consensus-driver.ts'
 
 /** Ledgers keep closing for this long after a change. A withdrawn approval counts for up to 10 s of ledger time. */
 export const BRISK_MS = 12_000

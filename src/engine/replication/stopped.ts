@@ -3,22 +3,22 @@
  * way to the vote journal, which must stay consistent with the ledger store.
  */
 
-import { commandLog } from '../../base/logs/command-log.js'
-import type { Hash, PublicKey } from '../../base/model/index.js'
-import { withCommandLock } from '../../base/system/directory-lock.js'
-import { exists, withOpen } from '../../base/util/files.js'
-import { ConfigError, contractPaths, readRecoveries } from '../../config/index.js'
-import { LedgerStore, type LedgerStoreOptions } from '../../storage/ledger/store.js'
-import { StateStore } from '../../storage/state/store.js'
-import { inspectJournalFile, JournalError } from './driver/journal.js'
-import { beginJournal, hasLostJournal } from './driver/journal-note.js'
-import { restoreResultFromFile } from './driver/journaled-result.js'
-import { dropJournal } from './recovery/forget-votes.js'
-import { readAwaitedObservers } from './recovery/restore-gate.js'
+import { commandLog } from '../../base/logs/command-log.ts'
+import type { Hash, PublicKey } from '../../base/model/index.ts'
+import { withCommandLock } from '../../base/system/directory-lock.ts'
+import { exists, withOpen } from '../../base/util/files.ts'
+import { ConfigError, contractPaths, readRecoveries } from '../../config/index.ts'
+import { LedgerStore, type LedgerStoreOptions } from '../../storage/ledger/store.ts'
+import { StateStore } from '../../storage/state/store.ts'
+import { inspectJournalFile, JournalError } from './driver/journal.ts'
+import { beginJournal, hasLostJournal } from './driver/journal-note.ts'
+import { restoreResultFromFile } from './driver/journaled-result.ts'
+import { dropJournal } from './recovery/forget-votes.ts'
+import { readAwaitedObservers } from './recovery/restore-gate.ts'
 
-export { readVotes } from './recovery/last-votes.js'
-export { listRecoveries } from './recovery/recoveries.js'
-export { readAwaitedObservers } from './recovery/restore-gate.js'
+export { readVotes } from './recovery/last-votes.ts'
+export { listRecoveries } from './recovery/recoveries.ts'
+export { readAwaitedObservers } from './recovery/restore-gate.ts'
 
 /**
  * A recovery is an unsigned ledger that operators add after the quorum is lost. The store trusts one only if hp.cfg or

@@ -1,14 +1,14 @@
 /** Implements the engine's interface. Look a verb or a field of the status up here, to find the part that is behind it. */
 
-import { type Engine, forPart } from '../api/engine.js'
-import type { EngineFacts, EngineQueries } from '../api/status.js'
-import { holdingsOf } from '../peers/holdings.js'
-import type { Parts } from './assemble.js'
-import { learnSettlement } from './execution/fast-forward.js'
-import { diffWithPeer } from './fetch/state-copy.js'
-import { drainInputs } from './inputs/drain.js'
-import { findNonVotingReasons } from './own-non-voting-reasons.js'
-import { isHeldByLostVotes } from './recovery/forget-votes.js'
+import { type Engine, forPart } from '../api/engine.ts'
+import type { EngineFacts, EngineQueries } from '../api/status.ts'
+import { holdingsOf } from '../peers/holdings.ts'
+import type { Parts } from './assemble.ts'
+import { learnSettlement } from './execution/fast-forward.ts'
+import { diffWithPeer } from './fetch/state-copy.ts'
+import { drainInputs } from './inputs/drain.ts'
+import { findNonVotingReasons } from './own-non-voting-reasons.ts'
+import { isHeldByLostVotes } from './recovery/forget-votes.ts'
 
 export function createEngine(parts: Parts): Engine {
   const { users, source, driver, executor, leases } = parts

@@ -13,15 +13,15 @@
  */
 
 import type { Logger } from 'pino'
-import { ledgerSecretOf } from '../../base/codec/ledger-secret.js'
-import { decodeRequestBatch, encodeRequestBatch, REQUEST_BATCH } from '../../base/codec/request-batch.js'
-import { createKeyPair, type KeyPair, Signer, taggedHash } from '../../base/crypto/index.js'
-import type { Hash, Ledger, LedgerHeader, LedgerInput, PublicKey } from '../../base/model/index.js'
-import { workOf } from '../../base/model/retry.js'
-import { pause } from '../../base/util/pause.js'
-import { TokenBucket } from '../../base/util/rates/token-bucket.js'
-import type { ContractRunner } from '../../contract/index.js'
-import { type LedgerStore, orNull } from '../../storage/ledger/index.js'
+import { ledgerSecretOf } from '../../base/codec/ledger-secret.ts'
+import { decodeRequestBatch, encodeRequestBatch, REQUEST_BATCH } from '../../base/codec/request-batch.ts'
+import { createKeyPair, type KeyPair, Signer, taggedHash } from '../../base/crypto/index.ts'
+import type { Hash, Ledger, LedgerHeader, LedgerInput, PublicKey } from '../../base/model/index.ts'
+import { workOf } from '../../base/model/retry.ts'
+import { pause } from '../../base/util/pause.ts'
+import { TokenBucket } from '../../base/util/rates/token-bucket.ts'
+import type { ContractRunner } from '../../contract/index.ts'
+import { type LedgerStore, orNull } from '../../storage/ledger/index.ts'
 
 const KEY_DOMAIN = 'hp-p2p/common-start/1'
 const MESSAGE = /^hp-p2p common start (\d{16})$/

@@ -4,8 +4,8 @@
  * with the agreed one.
  */
 
-import { configHashOf, EMPTY_OUTPUTS_ROOT, hasWork, outputsRootOf } from '../../base/codec/index.js'
-import { ledgerSecretOf } from '../../base/codec/ledger-secret.js'
+import { configHashOf, EMPTY_OUTPUTS_ROOT, hasWork, outputsRootOf } from '../../base/codec/index.ts'
+import { ledgerSecretOf } from '../../base/codec/ledger-secret.ts'
 import type {
   AgreedResult,
   ConsensusConfig,
@@ -14,11 +14,11 @@ import type {
   Ledger,
   LedgerHeader,
   UserOutput
-} from '../../base/model/index.js'
-import { WIRE, wireOf } from '../../base/model/wire.js'
-import { isOnTrial } from '../../consensus/trial.js'
-import type { Execution, ExecutionOutcome } from '../../contract/index.js'
-import { orderOf, recordAnswers, stoppedIn, usersOf } from './ledger-requests.js'
+} from '../../base/model/index.ts'
+import { WIRE, wireOf } from '../../base/model/wire.ts'
+import { isOnTrial } from '../../consensus/trial.ts'
+import type { Execution, ExecutionOutcome } from '../../contract/index.ts'
+import { orderOf, recordAnswers, stoppedIn, usersOf } from './ledger-requests.ts'
 
 /** A ledger's outcome on this node. The next ledger says whether the network agrees. */
 export interface Run {

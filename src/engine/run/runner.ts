@@ -1,9 +1,9 @@
 /** Turns a node's config into a runner of its contract, for ledgers, reads, `check` and `doctor`. */
 import type { Logger } from 'pino'
-import type { ConsensusConfig } from '../../base/model/index.js'
-import { contractPaths, type NodeConfig } from '../../config/index.js'
-import { lowerLimits } from '../../contract/hotpocket/patch.js'
-import { type ContractLimits, ContractRunner, DEFAULT_LIMITS, type RunnerOptions } from '../../contract/index.js'
+import type { ConsensusConfig } from '../../base/model/index.ts'
+import { contractPaths, type NodeConfig } from '../../config/index.ts'
+import { lowerLimits } from '../../contract/hotpocket/patch.ts'
+import { type ContractLimits, ContractRunner, DEFAULT_LIMITS, type RunnerOptions } from '../../contract/index.ts'
 
 /**
  * The options in which a runner differs from the one that executes the node's ledgers. `dir` is another contract

@@ -3,15 +3,15 @@
  * although the adapter needs it only until the state lists the path as provided.
  */
 import { join } from 'node:path'
-import { RECORD, SEED_DATA } from '../../adapters/data.js'
-import type { Hash } from '../../base/model/index.js'
-import { exists } from '../../base/util/files.js'
-import { contractPaths, isDeployed } from '../../config/index.js'
-import type { SharedState } from '../../storage/state/index.js'
-import { removeSeedContent } from '../programs/seed-data.js'
-import type { Deployment } from '../types.js'
-import { selectOutlived } from './history.js'
-import type { ProgramStore } from './store.js'
+import { RECORD, SEED_DATA } from '../../adapters/data.ts'
+import type { Hash } from '../../base/model/index.ts'
+import { exists } from '../../base/util/files.ts'
+import { contractPaths, isDeployed } from '../../config/index.ts'
+import type { SharedState } from '../../storage/state/index.ts'
+import { removeSeedContent } from '../programs/seed-data.ts'
+import type { Deployment } from '../types.ts'
+import { selectOutlived } from './history.ts'
+import type { ProgramStore } from './store.ts'
 
 /** The adapter writes far less, but the program itself could enlarge the file. */
 const RECORD_BYTES_MAX = 1024 * 1024

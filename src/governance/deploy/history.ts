@@ -6,11 +6,11 @@
  * next ledger undoes the deploy. The return to the old program appears as a further entry in the history.
  */
 
-import type { Hash } from '../../base/model/index.js'
-import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
-import { isOnTrial } from '../../consensus/trial.js'
-import type { SharedLedgers } from '../../storage/ledger/index.js'
-import type { Deployment } from '../types.js'
+import type { Hash } from '../../base/model/index.ts'
+import { ORIGINAL_PROGRAM } from '../../consensus/approvals.ts'
+import { isOnTrial } from '../../consensus/trial.ts'
+import type { SharedLedgers } from '../../storage/ledger/index.ts'
+import type { Deployment } from '../types.ts'
 
 /** This many of the latest programs outlive their ledgers, so that operators can go back to them. */
 const RECENT_KEPT = 8

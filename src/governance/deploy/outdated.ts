@@ -1,10 +1,10 @@
 /** Checks whether a program that the node has stored is too old to come into force again. */
 
-import type { Hash } from '../../base/model/index.js'
-import { findOriginalRoot } from '../../config/index.js'
-import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
-import { checkCopies } from '../programs/outdated-copies.js'
-import { ProgramStore } from './store.js'
+import type { Hash } from '../../base/model/index.ts'
+import { findOriginalRoot } from '../../config/index.ts'
+import { ORIGINAL_PROGRAM } from '../../consensus/approvals.ts'
+import { checkCopies } from '../programs/outdated-copies.ts'
+import { ProgramStore } from './store.ts'
 
 /** The folder whose bin/ holds a stored program. Its files must have been fetched. */
 export const findStoredRoot = async (dir: string, hash: Hash): Promise<string> =>

@@ -10,15 +10,15 @@
 
 import { join } from 'node:path'
 import type { Logger } from 'pino'
-import type { Hash } from '../../base/model/index.js'
-import { Mutex } from '../../base/util/mutex.js'
-import { NodeError } from '../../base/util/node-error.js'
-import { messageOf } from '../../base/util/thrown.js'
-import type { DeployedProgram } from '../../contract/index.js'
-import { findDeployedBinary } from '../programs/command.js'
-import type { ContractManifest } from '../programs/manifest.js'
-import type { ProgramStore } from './store.js'
-import type { ProgramFetcher } from './transfer.js'
+import type { Hash } from '../../base/model/index.ts'
+import { Mutex } from '../../base/util/mutex.ts'
+import { NodeError } from '../../base/util/node-error.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import type { DeployedProgram } from '../../contract/index.ts'
+import { findDeployedBinary } from '../programs/command.ts'
+import type { ContractManifest } from '../programs/manifest.ts'
+import type { ProgramStore } from './store.ts'
+import type { ProgramFetcher } from './transfer.ts'
 
 export interface ProgramsOptions {
   store: ProgramStore

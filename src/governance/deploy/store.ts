@@ -11,10 +11,10 @@ import { mkdir, readFile, rename, utimes, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import type { Logger } from 'pino'
-import { CodecError } from '../../base/codec/index.js'
-import { commandLog } from '../../base/logs/command-log.js'
-import type { Hash } from '../../base/model/index.js'
-import { replaceFile, syncDir, syncFolder } from '../../base/util/durable-file.js'
+import { CodecError } from '../../base/codec/index.ts'
+import { commandLog } from '../../base/logs/command-log.ts'
+import type { Hash } from '../../base/model/index.ts'
+import { replaceFile, syncDir, syncFolder } from '../../base/util/durable-file.ts'
 import {
   exists,
   isReachable,
@@ -23,15 +23,15 @@ import {
   removeAll,
   statOrNull,
   withTempDir
-} from '../../base/util/files.js'
-import { NodeError } from '../../base/util/node-error.js'
-import { SetAside } from '../../base/util/set-aside.js'
-import { errorCodeOf } from '../../base/util/thrown.js'
-import { contractPaths, findOriginalRoot, isDeployed, type NodeConfig } from '../../config/index.js'
-import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
-import { findDeployedBinary } from '../programs/command.js'
-import { copyFiles, describeFiles, forEachFile, holds } from '../programs/files.js'
-import { copyFolder, emptyFolder } from '../programs/folders.js'
+} from '../../base/util/files.ts'
+import { NodeError } from '../../base/util/node-error.ts'
+import { SetAside } from '../../base/util/set-aside.ts'
+import { errorCodeOf } from '../../base/util/thrown.ts'
+import { contractPaths, findOriginalRoot, isDeployed, type NodeConfig } from '../../config/index.ts'
+import { ORIGINAL_PROGRAM } from '../../consensus/approvals.ts'
+import { findDeployedBinary } from '../programs/command.ts'
+import { copyFiles, describeFiles, forEachFile, holds } from '../programs/files.ts'
+import { copyFolder, emptyFolder } from '../programs/folders.ts'
 import {
   type ContractFile,
   type ContractManifest,
@@ -39,9 +39,9 @@ import {
   encodeManifest,
   manifestHash,
   type ProgramCommand
-} from '../programs/manifest.js'
-import { commandOf } from '../programs/published.js'
-import { holdsSeedData } from '../programs/seed-data.js'
+} from '../programs/manifest.ts'
+import { commandOf } from '../programs/published.ts'
+import { holdsSeedData } from '../programs/seed-data.ts'
 
 const DRAFT = 'draft-'
 const HASH_NAME = /^[0-9a-f]{64}$/

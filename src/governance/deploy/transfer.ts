@@ -4,17 +4,17 @@
  * authenticates the manifest, and the manifest authenticates each file.
  */
 
-import { hashOf } from '../../base/codec/index.js'
-import type { Hash } from '../../base/model/index.js'
-import { BoundedMap } from '../../base/util/collections/index.js'
-import { NodeError } from '../../base/util/node-error.js'
-import { JOIN_SERVICES } from '../../network/fetch/service-names.js'
-import type { Network } from '../../network/index.js'
-import { FileFetch, type FileFetchOptions } from '../join/fetch-files.js'
-import { serveFiles } from '../join/join-services.js'
-import { type ContractManifest, encodeManifest } from '../programs/manifest.js'
-import { readPieceBelow } from '../programs/published.js'
-import type { ProgramStore } from './store.js'
+import { hashOf } from '../../base/codec/index.ts'
+import type { Hash } from '../../base/model/index.ts'
+import { BoundedMap } from '../../base/util/collections/index.ts'
+import { NodeError } from '../../base/util/node-error.ts'
+import { JOIN_SERVICES } from '../../network/fetch/service-names.ts'
+import type { Network } from '../../network/index.ts'
+import { FileFetch, type FileFetchOptions } from '../join/fetch-files.ts'
+import { serveFiles } from '../join/join-services.ts'
+import { type ContractManifest, encodeManifest } from '../programs/manifest.ts'
+import { readPieceBelow } from '../programs/published.ts'
+import type { ProgramStore } from './store.ts'
 
 const MANIFESTS_CACHED = 4
 

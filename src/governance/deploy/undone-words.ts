@@ -1,9 +1,9 @@
 /** How `status`, `deploy` and the console name a program, and explain a deploy that the network has undone. */
 
-import type { Hash } from '../../base/model/index.js'
-import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
-import { selectLastWords } from '../../contract/run/hints.js'
-import type { UndoneDeploy } from '../types.js'
+import type { Hash } from '../../base/model/index.ts'
+import { ORIGINAL_PROGRAM } from '../../consensus/approvals.ts'
+import { selectLastWords } from '../../contract/run/hints.ts'
+import type { UndoneDeploy } from '../types.ts'
 
 /** Names a program as `deploy` takes it. */
 export const nameProgram = (hash: Hash): string => (hash === ORIGINAL_PROGRAM ? 'original' : hash)

@@ -5,14 +5,14 @@
  */
 
 import * as v from 'valibot'
-import { decodeCanonical, hashOf, hashToBytes, SIGNING_DOMAINS, signingBytes } from '../../base/codec/index.js'
-import * as pb from '../../base/codec/pb/join.js'
-import { createKeyPair, Signer, verifySignature } from '../../base/crypto/index.js'
-import type { Hash, PublicKey } from '../../base/model/index.js'
-import { readRequest } from '../../network/fetch/read-request.js'
-import { JOIN_SERVICES } from '../../network/fetch/service-names.js'
-import { type Network, RequestError } from '../../network/index.js'
-import { type MetaStore, readStored, writeStored } from '../../storage/ledger/index.js'
+import { decodeCanonical, hashOf, hashToBytes, SIGNING_DOMAINS, signingBytes } from '../../base/codec/index.ts'
+import * as pb from '../../base/codec/pb/join.ts'
+import { createKeyPair, Signer, verifySignature } from '../../base/crypto/index.ts'
+import type { Hash, PublicKey } from '../../base/model/index.ts'
+import { readRequest } from '../../network/fetch/read-request.ts'
+import { JOIN_SERVICES } from '../../network/fetch/service-names.ts'
+import { type Network, RequestError } from '../../network/index.ts'
+import { type MetaStore, readStored, writeStored } from '../../storage/ledger/index.ts'
 
 export const CLAIM_BYTES = 128
 export const INTRODUCTION_BYTES = CLAIM_BYTES + 64

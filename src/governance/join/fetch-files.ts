@@ -7,20 +7,20 @@
 import { type FileHandle, open, rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
-import { CodecError, decodeCanonical, hashToBytes } from '../../base/codec/index.js'
-import * as pb from '../../base/codec/pb/join.js'
-import { blake3Hex, createHasher } from '../../base/crypto/index.js'
-import type { Hash, PublicKey } from '../../base/model/index.js'
-import { removeAll, withOpen } from '../../base/util/files.js'
-import { abbreviate } from '../../base/util/format.js'
-import { NodeError } from '../../base/util/node-error.js'
-import { pause } from '../../base/util/pause.js'
-import { messageOf } from '../../base/util/thrown.js'
-import { Fetch, optionsOf } from '../../network/fetch/fetch.js'
-import type { Ask, Turn } from '../../network/fetch/race.js'
-import { JOIN_SERVICES } from '../../network/fetch/service-names.js'
-import { type Network, RequestError, type RequestOptions } from '../../network/index.js'
-import { forEachFile, writeOutline } from '../programs/files.js'
+import { CodecError, decodeCanonical, hashToBytes } from '../../base/codec/index.ts'
+import * as pb from '../../base/codec/pb/join.ts'
+import { blake3Hex, createHasher } from '../../base/crypto/index.ts'
+import type { Hash, PublicKey } from '../../base/model/index.ts'
+import { removeAll, withOpen } from '../../base/util/files.ts'
+import { abbreviate } from '../../base/util/format.ts'
+import { NodeError } from '../../base/util/node-error.ts'
+import { pause } from '../../base/util/pause.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import { Fetch, optionsOf } from '../../network/fetch/fetch.ts'
+import type { Ask, Turn } from '../../network/fetch/race.ts'
+import { JOIN_SERVICES } from '../../network/fetch/service-names.ts'
+import { type Network, RequestError, type RequestOptions } from '../../network/index.ts'
+import { forEachFile, writeOutline } from '../programs/files.ts'
 import {
   type ContractFile,
   type ContractManifest,
@@ -28,8 +28,8 @@ import {
   MANIFEST_BYTES_MAX,
   manifestHash,
   PIECE_BYTES
-} from '../programs/manifest.js'
-import { BATCH } from './join-services.js'
+} from '../programs/manifest.ts'
+import { BATCH } from './join-services.ts'
 
 /** The peer reads all of its bin/ before it answers. The manifest of a deployed program is stored, and needs no such time. */
 const ORIGINAL_TIMEOUTS = { firstByteMs: 60_000 }

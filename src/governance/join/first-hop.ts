@@ -5,14 +5,14 @@
  */
 
 import { peerIdFromString } from '@libp2p/peer-id'
-import type { PublicKey } from '../../base/model/index.js'
-import { orElse } from '../../base/util/thrown.js'
-import { needsRelay, withoutCircuit } from '../../network/addresses/addresses.js'
-import { type Network, NetworkError, parseAddress, toPublicKey } from '../../network/index.js'
-import type { AskOptions } from '../../network/protocols/invitation.js'
-import { askForInvitation } from '../../network/protocols/invitation.js'
-import { askForGuests } from '../guests.js'
-import { type Claim, encodeClaim, encodeIntroduction } from './claims.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { orElse } from '../../base/util/thrown.ts'
+import { needsRelay, withoutCircuit } from '../../network/addresses/addresses.ts'
+import { type Network, NetworkError, parseAddress, toPublicKey } from '../../network/index.ts'
+import type { AskOptions } from '../../network/protocols/invitation.ts'
+import { askForInvitation } from '../../network/protocols/invitation.ts'
+import { askForGuests } from '../guests.ts'
+import { type Claim, encodeClaim, encodeIntroduction } from './claims.ts'
 
 export interface FirstHop {
   /** The encoded message `Invitation`, which is not checked yet. */

@@ -9,10 +9,10 @@
  */
 
 import * as v from 'valibot'
-import type { Ledger, PublicKey } from '../../base/model/index.js'
-import { prefixOf } from '../../base/model/network-id.js'
-import type { AgreedChain, LedgerListener } from '../../engine/api/engine.js'
-import { type MetaStore, readStored, writeStored } from '../../storage/ledger/index.js'
+import type { Ledger, PublicKey } from '../../base/model/index.ts'
+import { prefixOf } from '../../base/model/network-id.ts'
+import type { AgreedChain, LedgerListener } from '../../engine/api/engine.ts'
+import { type MetaStore, readStored, writeStored } from '../../storage/ledger/index.ts'
 
 /** The most observers that one validator may host. It equals a node's limit on connected observers. */
 export const OBSERVERS_MAX = 128

@@ -6,19 +6,19 @@
  */
 
 import type { Logger } from 'pino'
-import { CodecError, checkInteger, decodeCanonical, encodeGenesis, LIMITS } from '../../base/codec/index.js'
-import * as pb from '../../base/codec/pb/join.js'
-import type { Genesis } from '../../base/model/index.js'
-import { NodeError } from '../../base/util/node-error.js'
-import { messageOf } from '../../base/util/thrown.js'
-import type { NodeConfig } from '../../config/index.js'
-import { readRequest } from '../../network/fetch/read-request.js'
-import { JOIN_SERVICES } from '../../network/fetch/service-names.js'
-import { type Network, RequestError } from '../../network/index.js'
-import { LINK_RECORD_BYTES, type SharedLedgers } from '../../storage/ledger/index.js'
-import { encodeManifest, MANIFEST_BYTES_MAX } from '../programs/manifest.js'
-import { readManifest, readPiece } from '../programs/published.js'
-import { allowQuickStart } from './quick-start.js'
+import { CodecError, checkInteger, decodeCanonical, encodeGenesis, LIMITS } from '../../base/codec/index.ts'
+import * as pb from '../../base/codec/pb/join.ts'
+import type { Genesis } from '../../base/model/index.ts'
+import { NodeError } from '../../base/util/node-error.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import type { NodeConfig } from '../../config/index.ts'
+import { readRequest } from '../../network/fetch/read-request.ts'
+import { JOIN_SERVICES } from '../../network/fetch/service-names.ts'
+import { type Network, RequestError } from '../../network/index.ts'
+import { LINK_RECORD_BYTES, type SharedLedgers } from '../../storage/ledger/index.ts'
+import { encodeManifest, MANIFEST_BYTES_MAX } from '../programs/manifest.ts'
+import { readManifest, readPiece } from '../programs/published.ts'
+import { allowQuickStart } from './quick-start.ts'
 
 const REQUEST_BYTES = 2048
 /** One request names at most this many files, whose paths take at most this many bytes. */

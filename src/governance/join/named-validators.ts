@@ -7,10 +7,10 @@
 
 import type { Logger } from 'pino'
 import * as v from 'valibot'
-import { parseNetworkId, prefixOf } from '../../base/model/network-id.js'
-import { NodeError } from '../../base/util/node-error.js'
-import type { LedgerListener } from '../../engine/api/engine.js'
-import { type MetaStore, readStored, type SharedLedgers, writeStored } from '../../storage/ledger/index.js'
+import { parseNetworkId, prefixOf } from '../../base/model/network-id.ts'
+import { NodeError } from '../../base/util/node-error.ts'
+import type { LedgerListener } from '../../engine/api/engine.ts'
+import { type MetaStore, readStored, type SharedLedgers, writeStored } from '../../storage/ledger/index.ts'
 
 /** The full id that a node has joined with, until its ledgers have reached the validators in it. */
 const META = 'unchecked-id'

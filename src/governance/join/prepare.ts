@@ -16,20 +16,20 @@ import {
   findWeakValidator,
   genesisLedger,
   networkIdOf
-} from '../../base/codec/index.js'
-import * as pb from '../../base/codec/pb/join.js'
-import { createKeyPair, type KeyPair } from '../../base/crypto/index.js'
-import type { Duration, History } from '../../base/model/history.js'
-import type { Genesis, Hash, PublicKey } from '../../base/model/index.js'
-import { bareIdOf } from '../../base/model/network-id.js'
-import { acquireNodeLock } from '../../base/system/directory-lock.js'
-import { syncFolder, syncUpwards } from '../../base/util/durable-file.js'
-import { toDuration } from '../../base/util/duration.js'
-import { exists, removeAll, withOpen, withTempDir } from '../../base/util/files.js'
-import { formatCount } from '../../base/util/format.js'
-import { NodeError } from '../../base/util/node-error.js'
-import { VERSION } from '../../base/util/package.js'
-import { pause } from '../../base/util/pause.js'
+} from '../../base/codec/index.ts'
+import * as pb from '../../base/codec/pb/join.ts'
+import { createKeyPair, type KeyPair } from '../../base/crypto/index.ts'
+import type { Duration, History } from '../../base/model/history.ts'
+import type { Genesis, Hash, PublicKey } from '../../base/model/index.ts'
+import { bareIdOf } from '../../base/model/network-id.ts'
+import { acquireNodeLock } from '../../base/system/directory-lock.ts'
+import { syncFolder, syncUpwards } from '../../base/util/durable-file.ts'
+import { toDuration } from '../../base/util/duration.ts'
+import { exists, removeAll, withOpen, withTempDir } from '../../base/util/files.ts'
+import { formatCount } from '../../base/util/format.ts'
+import { NodeError } from '../../base/util/node-error.ts'
+import { VERSION } from '../../base/util/package.ts'
+import { pause } from '../../base/util/pause.ts'
 import {
   agreedKeysOf,
   ConfigError,
@@ -42,18 +42,18 @@ import {
   markNetwork,
   readGivenKey,
   WaitingKey
-} from '../../config/index.js'
-import { describeJoinGap } from '../../engine/peers/gap.js'
-import { describeNetwork } from '../../engine/peers/genesis.js'
-import { askForOlder } from '../../engine/peers/holdings.js'
-import { wantedFor } from '../../engine/peers/start-records.js'
-import { beginVotes, createLedgerStore } from '../../engine/replication/stopped.js'
-import { type Network, NetworkError, RequestError } from '../../network/index.js'
-import { createNetwork } from '../../network/network.js'
-import { MAX_INVITATION_BYTES, NotAdmitted } from '../../network/protocols/invitation.js'
-import { RECENT_LEDGERS } from '../../storage/ledger/index.js'
-import { chooseJoinedCommand } from '../programs/command.js'
-import { type ContractManifest, manifestHash } from '../programs/manifest.js'
+} from '../../config/index.ts'
+import { describeJoinGap } from '../../engine/peers/gap.ts'
+import { describeNetwork } from '../../engine/peers/genesis.ts'
+import { askForOlder } from '../../engine/peers/holdings.ts'
+import { wantedFor } from '../../engine/peers/start-records.ts'
+import { beginVotes, createLedgerStore } from '../../engine/replication/stopped.ts'
+import { type Network, NetworkError, RequestError } from '../../network/index.ts'
+import { createNetwork } from '../../network/network.ts'
+import { MAX_INVITATION_BYTES, NotAdmitted } from '../../network/protocols/invitation.ts'
+import { RECENT_LEDGERS } from '../../storage/ledger/index.ts'
+import { chooseJoinedCommand } from '../programs/command.ts'
+import { type ContractManifest, manifestHash } from '../programs/manifest.ts'
 import {
   type Claim,
   type ClaimStage,
@@ -62,15 +62,15 @@ import {
   renewExpiry,
   saveClaim,
   sendClaim
-} from './claims.js'
-import { FileFetch } from './fetch-files.js'
-import { askFirstHop, type FirstHop, findAccess } from './first-hop.js'
-import { saveInviter } from './guest-lists.js'
-import { checkNamedValidators } from './named-validators.js'
-import { mayStartQuickly } from './quick-start.js'
-import { askForSettings } from './settings.js'
-import { takeStart } from './take-start.js'
-import { type Waiting, waitForAdmission } from './waiting.js'
+} from './claims.ts'
+import { FileFetch } from './fetch-files.ts'
+import { askFirstHop, type FirstHop, findAccess } from './first-hop.ts'
+import { saveInviter } from './guest-lists.ts'
+import { checkNamedValidators } from './named-validators.ts'
+import { mayStartQuickly } from './quick-start.ts'
+import { askForSettings } from './settings.ts'
+import { takeStart } from './take-start.ts'
+import { type Waiting, waitForAdmission } from './waiting.ts'
 
 const INVITATION_TIMEOUT_MS = 15_000
 const HELLO_TIMEOUT_MS = 20_000

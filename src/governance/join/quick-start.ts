@@ -4,12 +4,12 @@
  * Such a start is safe because validators refuse to remove the last holder of the history meanwhile.
  */
 
-import * as pb from '../../base/codec/pb/join.js'
-import type { PublicKey } from '../../base/model/index.js'
-import type { Wanted } from '../../engine/peers/start-records.js'
-import { JOIN_SERVICES } from '../../network/fetch/service-names.js'
-import { type Network, RequestError } from '../../network/index.js'
-import type { SharedLedgers } from '../../storage/ledger/index.js'
+import * as pb from '../../base/codec/pb/join.ts'
+import type { PublicKey } from '../../base/model/index.ts'
+import type { Wanted } from '../../engine/peers/start-records.ts'
+import { JOIN_SERVICES } from '../../network/fetch/service-names.ts'
+import { type Network, RequestError } from '../../network/index.ts'
+import type { SharedLedgers } from '../../storage/ledger/index.ts'
 
 /** A history of up to this many ledgers takes seconds, and is fetched before the node votes. */
 export const SHORT_HISTORY = 5000

@@ -3,15 +3,15 @@
  * that it asks for, so that a joining node's operator can grant or deny them before any file is fetched.
  */
 
-import { decodeCanonical } from '../../base/codec/index.js'
-import * as pb from '../../base/codec/pb/join.js'
-import type { PublicKey } from '../../base/model/index.js'
-import { NodeError } from '../../base/util/node-error.js'
-import { messageOf } from '../../base/util/thrown.js'
-import { SETTINGS_MAX } from '../../config/index.js'
-import { JOIN_SERVICES } from '../../network/fetch/service-names.js'
-import type { Network } from '../../network/index.js'
-import { checkSettings } from '../programs/manifest.js'
+import { decodeCanonical } from '../../base/codec/index.ts'
+import * as pb from '../../base/codec/pb/join.ts'
+import type { PublicKey } from '../../base/model/index.ts'
+import { NodeError } from '../../base/util/node-error.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import { SETTINGS_MAX } from '../../config/index.ts'
+import { JOIN_SERVICES } from '../../network/fetch/service-names.ts'
+import type { Network } from '../../network/index.ts'
+import { checkSettings } from '../programs/manifest.ts'
 
 /** This is enough for the largest number of settings, each with a path of the greatest length. */
 const ANSWER_BYTES = 2 * 1024 * 1024

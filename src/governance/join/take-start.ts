@@ -4,13 +4,13 @@
  */
 
 import type { Logger } from 'pino'
-import type { PublicKey } from '../../base/model/index.js'
-import { NodeError } from '../../base/util/node-error.js'
-import { type FetchedStart, fetchStart, type Wanted } from '../../engine/peers/start-records.js'
-import { Fetch } from '../../network/fetch/fetch.js'
-import type { Turn } from '../../network/fetch/race.js'
-import type { Network } from '../../network/index.js'
-import { decodeLinkRecord, KEPT_MIN, type LedgerStore, LedgerStoreError } from '../../storage/ledger/index.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { NodeError } from '../../base/util/node-error.ts'
+import { type FetchedStart, fetchStart, type Wanted } from '../../engine/peers/start-records.ts'
+import { Fetch } from '../../network/fetch/fetch.ts'
+import type { Turn } from '../../network/fetch/race.ts'
+import type { Network } from '../../network/index.ts'
+import { decodeLinkRecord, KEPT_MIN, type LedgerStore, LedgerStoreError } from '../../storage/ledger/index.ts'
 
 export interface TakeStartOptions extends Wanted {
   network: Network

@@ -3,11 +3,11 @@
  * knocks after each refusal. It only dials out, so it may be behind NAT, and the other node keeps nothing for it.
  */
 
-import type { PublicKey } from '../../base/model/index.js'
-import { pause } from '../../base/util/pause.js'
-import { errorCodeOf } from '../../base/util/thrown.js'
-import { NetworkError } from '../../network/index.js'
-import { NotAdmitted } from '../../network/protocols/invitation.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { pause } from '../../base/util/pause.ts'
+import { errorCodeOf } from '../../base/util/thrown.ts'
+import { NetworkError } from '../../network/index.ts'
+import { NotAdmitted } from '../../network/protocols/invitation.ts'
 
 const KNOCK_MS = 3000
 

@@ -4,10 +4,10 @@
  *
  * Such a program works otherwise, and a slow server may need its `timeout` only to start, so nothing is refused.
  */
-import { adaptedOf } from '../../adapters/arguments.js'
-import { budgetMsOf, DEFAULT_OPTIONS, openRequestsOf } from '../../adapters/options.js'
-import { parseSettings } from '../../config/index.js'
-import type { ProgramCommand } from './manifest.js'
+import { adaptedOf } from '../../adapters/arguments.ts'
+import { budgetMsOf, DEFAULT_OPTIONS, openRequestsOf } from '../../adapters/options.ts'
+import { parseSettings } from '../../config/index.ts'
+import type { ProgramCommand } from './manifest.ts'
 
 /**
  * Says why the program's limit does not fit `execTimeoutMs`, and what to do, or returns null.

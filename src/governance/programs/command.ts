@@ -4,10 +4,10 @@
  */
 
 import { basename, dirname, isAbsolute } from 'node:path'
-import { findInPath } from '../../base/util/executable.js'
-import { isFile, isReachable } from '../../base/util/files.js'
-import { CONTRACT_PATH } from '../../contract/process/command.js'
-import type { ProgramCommand } from './manifest.js'
+import { findInPath } from '../../base/util/executable.ts'
+import { isFile, isReachable } from '../../base/util/files.ts'
+import { CONTRACT_PATH } from '../../contract/process/command.ts'
+import type { ProgramCommand } from './manifest.ts'
 
 /** Falls back to a lookup on PATH, with a warning, if the contract's program is missing on this machine. */
 async function chooseCommand({ binary }: ProgramCommand): Promise<{ command: string; warnings: string[] }> {

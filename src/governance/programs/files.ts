@@ -8,12 +8,12 @@ import fs, { constants } from 'node:fs'
 import { copyFile, lstat, open, readdir } from 'node:fs/promises'
 import { dirname, join, posix } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { createHasher } from '../../base/crypto/index.js'
-import { readAtSync } from '../../base/util/file-io.js'
-import { ifThere, readRange, takeOverCopy, withFd, withOpen } from '../../base/util/files.js'
-import { Pacer } from '../../base/util/pacer.js'
-import { OPEN_READ } from '../../storage/state/index.js'
-import { byPath, type ContractFile, linkEntry, PIECE_BYTES, targetOf } from './manifest.js'
+import { createHasher } from '../../base/crypto/index.ts'
+import { readAtSync } from '../../base/util/file-io.ts'
+import { ifThere, readRange, takeOverCopy, withFd, withOpen } from '../../base/util/files.ts'
+import { Pacer } from '../../base/util/pacer.ts'
+import { OPEN_READ } from '../../storage/state/index.ts'
+import { byPath, type ContractFile, linkEntry, PIECE_BYTES, targetOf } from './manifest.ts'
 
 /** Thousands of small files would otherwise wait for the thread pool one call at a time. */
 const CONCURRENT_FILES = 8

@@ -3,8 +3,8 @@
 import fs, { constants } from 'node:fs'
 import { access, copyFile, lstat, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { ifThere, removeAll } from '../../base/util/files.js'
-import { forEachFile, listBelow } from './files.js'
+import { ifThere, removeAll } from '../../base/util/files.ts'
+import { forEachFile, listBelow } from './files.ts'
 
 /** Copies files, folders and links. Links are not followed, and special files are left out. */
 export async function copyFolder(from: string, to: string): Promise<void> {

@@ -1,10 +1,10 @@
 /** What an operator has put into state/ by hand becomes the network's initial state, which every peer can fetch. */
 import type { Logger } from 'pino'
-import { isReachable } from '../../base/util/files.js'
-import { NodeError } from '../../base/util/node-error.js'
-import { contractPaths, type NodeConfig } from '../../config/index.js'
-import { forEachFile } from './files.js'
-import { findSecretKey, HOLDS_INTEGRATIONS, HOLDS_NODE_KEY, listFilesBelow } from './secret-keys.js'
+import { isReachable } from '../../base/util/files.ts'
+import { NodeError } from '../../base/util/node-error.ts'
+import { contractPaths, type NodeConfig } from '../../config/index.ts'
+import { forEachFile } from './files.ts'
+import { findSecretKey, HOLDS_INTEGRATIONS, HOLDS_NODE_KEY, listFilesBelow } from './secret-keys.ts'
 
 /**
  * Searches the state of a node that has never run for secret keys. Another node's key gets only a warning, because a

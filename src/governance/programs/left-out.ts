@@ -6,7 +6,7 @@
 
 import { open } from 'node:fs/promises'
 import { basename, join } from 'node:path'
-import { isFile, readRange, withOpen } from '../../base/util/files.js'
+import { isFile, readRange, withOpen } from '../../base/util/files.ts'
 
 /** These hold credentials or a repository's history, wherever they lie. */
 const SECRET =

@@ -10,11 +10,11 @@
 import fs, { type Stats } from 'node:fs'
 import { readdir, realpath } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { statOrNull } from '../../base/util/files.js'
-import { NodeError } from '../../base/util/node-error.js'
-import { errorCodeOf } from '../../base/util/thrown.js'
-import { describeFile, forEachFile } from './files.js'
-import { findOmission, isLeftOut, isPipScript, isPipScriptFolder, readIncluded } from './left-out.js'
+import { statOrNull } from '../../base/util/files.ts'
+import { NodeError } from '../../base/util/node-error.ts'
+import { errorCodeOf } from '../../base/util/thrown.ts'
+import { describeFile, forEachFile } from './files.ts'
+import { findOmission, isLeftOut, isPipScript, isPipScriptFolder, readIncluded } from './left-out.ts'
 import {
   byPath,
   CONTRACT_BYTES_MAX,
@@ -24,7 +24,7 @@ import {
   isProgramPath,
   linkEntry,
   PATH_BYTES_MAX
-} from './manifest.js'
+} from './manifest.ts'
 
 export interface ListingOptions {
   /** Says why the file or folder at this real path may not be published, or returns null. */

@@ -14,12 +14,12 @@ import {
   decodeCanonical,
   HASH_BYTES,
   hexToBytes
-} from '../../base/codec/index.js'
-import * as pb from '../../base/codec/pb/join.js'
-import { taggedHash } from '../../base/crypto/index.js'
-import type { Hash } from '../../base/model/index.js'
-import { messageOf } from '../../base/util/thrown.js'
-import { parseSettings, SETTINGS_MAX, toSettings } from '../../config/index.js'
+} from '../../base/codec/index.ts'
+import * as pb from '../../base/codec/pb/join.ts'
+import { taggedHash } from '../../base/crypto/index.ts'
+import type { Hash } from '../../base/model/index.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import { parseSettings, SETTINGS_MAX, toSettings } from '../../config/index.ts'
 
 export const CONTRACT_FILES_MAX = 65_536
 export const CONTRACT_BYTES_MAX = 1024 * 1024 * 1024

@@ -7,11 +7,11 @@
 import { existsSync } from 'node:fs'
 import { realpath } from 'node:fs/promises'
 import { basename, isAbsolute, join } from 'node:path'
-import { adaptedOf } from '../../adapters/arguments.js'
-import { messageOf, orElse } from '../../base/util/thrown.js'
-import { resolveBinary } from '../../contract/binary.js'
-import { CONTRACT_PATH } from '../../contract/process/command.js'
-import { findMissingProgram, findPrograms } from '../../contract/sandbox/programs.js'
+import { adaptedOf } from '../../adapters/arguments.ts'
+import { messageOf, orElse } from '../../base/util/thrown.ts'
+import { resolveBinary } from '../../contract/binary.ts'
+import { CONTRACT_PATH } from '../../contract/process/command.ts'
+import { findMissingProgram, findPrograms } from '../../contract/sandbox/programs.ts'
 
 /** Lists the executables that start a command in the node directory `dir`. */
 function findExecutables([binary = '', ...args]: readonly string[], dir: string): string[] {

@@ -1,9 +1,9 @@
 /** A program carries its own copy of the adapter or of a contract library. This finds one that is too old to be deployed. */
 
 import { join, relative } from 'node:path'
-import { checkAdapter } from '../../adapters/release.js'
-import { checkLibraries } from '../../base/compat/old-libraries.js'
-import { listFilesBelow } from '../../base/util/file-texts.js'
+import { checkAdapter } from '../../adapters/release.ts'
+import { checkLibraries } from '../../base/compat/old-libraries.ts'
+import { listFilesBelow } from '../../base/util/file-texts.ts'
 
 /** Returns why the program in `root`/bin must not be deployed, or null. */
 export async function checkCopies(root: string): Promise<string | null> {

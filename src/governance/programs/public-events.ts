@@ -5,8 +5,8 @@
  */
 import { open } from 'node:fs/promises'
 import { basename, join } from 'node:path'
-import { isPublicPattern } from '../../base/codec/events/topics.js'
-import { ifThere, readRange, withOpen } from '../../base/util/files.js'
+import { isPublicPattern } from '../../base/codec/events/topics.ts'
+import { ifThere, readRange, withOpen } from '../../base/util/files.ts'
 
 export const PUBLIC_EVENTS_FILE = 'bin/hp-public-events'
 export const PUBLIC_TOPICS_MAX = 256

@@ -8,13 +8,13 @@
 import fs from 'node:fs'
 import { realpath } from 'node:fs/promises'
 import { isAbsolute, join, relative, sep } from 'node:path'
-import { NodeError } from '../../base/util/node-error.js'
-import { contractPaths, findOriginalRoot, type NodeConfig } from '../../config/index.js'
-import { readPart } from './files.js'
-import { hasSecretName, isLeftOut, readIncluded } from './left-out.js'
-import { listProgram } from './listing.js'
-import { type ContractManifest, checkPath, PIECE_BYTES, type ProgramCommand } from './manifest.js'
-import { findSecretKey, HOLDS_NODE_KEY, isNodeKey } from './secret-keys.js'
+import { NodeError } from '../../base/util/node-error.ts'
+import { contractPaths, findOriginalRoot, type NodeConfig } from '../../config/index.ts'
+import { readPart } from './files.ts'
+import { hasSecretName, isLeftOut, readIncluded } from './left-out.ts'
+import { listProgram } from './listing.ts'
+import { type ContractManifest, checkPath, PIECE_BYTES, type ProgramCommand } from './manifest.ts'
+import { findSecretKey, HOLDS_NODE_KEY, isNodeKey } from './secret-keys.ts'
 
 type PublishCheck = (real: string) => string | null
 

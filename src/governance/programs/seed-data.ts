@@ -9,11 +9,11 @@
 
 import { lstat, readdir, realpath, rm, rmdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { FOLDER_MARK, SEED_DATA } from '../../adapters/data.js'
-import { replaceFile } from '../../base/util/durable-file.js'
-import { ifThere } from '../../base/util/files.js'
-import { isWithin } from '../../base/util/is-within.js'
-import type { ContractFile } from './manifest.js'
+import { FOLDER_MARK, SEED_DATA } from '../../adapters/data.ts'
+import { replaceFile } from '../../base/util/durable-file.ts'
+import { ifThere } from '../../base/util/files.ts'
+import { isWithin } from '../../base/util/is-within.ts'
+import type { ContractFile } from './manifest.ts'
 
 /**
  * @param path of a manifest

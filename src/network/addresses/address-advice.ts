@@ -1,8 +1,8 @@
 /** Says what is wrong with an address that a person has typed, from the way in which its dial has failed. */
 import { peerIdFromString } from '@libp2p/peer-id'
-import { classifyDialError } from '../dial-outcome.js'
-import { parseAddress } from './addresses.js'
-import { realmOf } from './realms.js'
+import { classifyDialError } from '../dial-outcome.ts'
+import { parseAddress } from './addresses.ts'
+import { realmOf } from './realms.ts'
 
 const SHOWN_BY = '`hp-p2p id` on that node prints the address to share'
 

@@ -7,9 +7,9 @@
 import type { Datastore } from 'interface-datastore'
 import type { Logger } from 'pino'
 import * as v from 'valibot'
-import type { PublicKey } from '../../base/model/index.js'
-import type { NetworkLimits } from '../limits.js'
-import { PeerRecords } from './records.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import type { NetworkLimits } from '../limits.ts'
+import { PeerRecords } from './records.ts'
 
 export interface KnownAddress {
   transport: string

@@ -10,11 +10,11 @@
 
 import type { MultiaddrResolver } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import type { PublicKey } from '../../base/model/index.js'
-import { orElse } from '../../base/util/thrown.js'
-import { type DialAddress, ipOf, isLoopback, parseAddress } from './addresses.js'
-import { isPublicIp } from './ip.js'
-import { toPeerId } from './peer-id.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { orElse } from '../../base/util/thrown.ts'
+import { type DialAddress, ipOf, isLoopback, parseAddress } from './addresses.ts'
+import { isPublicIp } from './ip.ts'
+import { toPeerId } from './peer-id.ts'
 
 /** The peer that has named an address. */
 export interface AddressSource {

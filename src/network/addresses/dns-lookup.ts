@@ -10,9 +10,9 @@
 import dns from 'node:dns'
 import { readFile } from 'node:fs/promises'
 import { isIP, type LookupFunction } from 'node:net'
-import { ADDRESS_ATTEMPT_MS } from '../../base/net/open-socket.js'
-import { Mutex } from '../../base/util/mutex.js'
-import { errorCodeOf } from '../../base/util/thrown.js'
+import { ADDRESS_ATTEMPT_MS } from '../../base/net/open-socket.ts'
+import { Mutex } from '../../base/util/mutex.ts'
+import { errorCodeOf } from '../../base/util/thrown.ts'
 
 type Address = dns.LookupAddress
 

@@ -1,8 +1,8 @@
 /** Chooses the connection to evict when all slots are taken, so that a single address cannot lock others out. */
 
-import { FairQueue } from '../../base/util/collections/index.js'
-import { addressGroupOf } from '../../base/util/rates/address.js'
-import { ipOf, isRelayed } from './addresses.js'
+import { FairQueue } from '../../base/util/collections/index.ts'
+import { addressGroupOf } from '../../base/util/rates/address.ts'
+import { ipOf, isRelayed } from './addresses.ts'
 
 /**
  * Returns the group that counts as one address. Peers behind the same relay share one group, which is separate from

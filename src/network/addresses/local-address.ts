@@ -4,7 +4,7 @@
  */
 
 import { networkInterfaces } from 'node:os'
-import { plainIp } from './ip.js'
+import { plainIp } from './ip.ts'
 
 let lastRead: string[] = []
 

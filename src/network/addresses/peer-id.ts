@@ -6,12 +6,12 @@
 import { privateKeyFromRaw, publicKeyFromRaw } from '@libp2p/crypto/keys'
 import type { PeerId, PrivateKey } from '@libp2p/interface'
 import { peerIdFromPublicKey } from '@libp2p/peer-id'
-import { isKeyPair, isPublicKey, type KeyPair } from '../../base/crypto/index.js'
-import type { PublicKey } from '../../base/model/index.js'
-import { BoundedMap } from '../../base/util/collections/index.js'
-import { NetworkError } from '../errors.js'
-import { DEFAULT_LIMITS } from '../limits.js'
-import { fromHex } from '../wire/decode.js'
+import { isKeyPair, isPublicKey, type KeyPair } from '../../base/crypto/index.ts'
+import type { PublicKey } from '../../base/model/index.ts'
+import { BoundedMap } from '../../base/util/collections/index.ts'
+import { NetworkError } from '../errors.ts'
+import { DEFAULT_LIMITS } from '../limits.ts'
+import { fromHex } from '../wire/decode.ts'
 
 /** A peer id caches its text, whose base58 encoding is slow. */
 const peerIds = new BoundedMap<PublicKey, PeerId>(DEFAULT_LIMITS.maxKnownPeers)

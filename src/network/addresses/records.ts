@@ -1,8 +1,8 @@
 import { type Datastore, Key } from 'interface-datastore'
 import type { Logger } from 'pino'
 import * as v from 'valibot'
-import type { PublicKey } from '../../base/model/index.js'
-import { Mutex } from '../../base/util/mutex.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { Mutex } from '../../base/util/mutex.ts'
 
 /**
  * Stores one JSON record for each peer under a key prefix of the on-disk peer store. The address book and the bans use

@@ -4,12 +4,12 @@
  * large network. A trusted peer that was lost recently is retried "eagerly", because it is probably restarting.
  */
 
-import { backoffAfter } from '../../base/util/pause.js'
-import type { Context } from '../context.js'
-import type { NetworkLimits } from '../limits.js'
-import type { Members } from '../members.js'
-import type { Peers } from '../peers/peers.js'
-import type { Target } from './dial-target.js'
+import { backoffAfter } from '../../base/util/pause.ts'
+import type { Context } from '../context.ts'
+import type { NetworkLimits } from '../limits.ts'
+import type { Members } from '../members.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Target } from './dial-target.ts'
 
 /** The priority of a dial: 0 for a validator, 1 for a configured peer, 2 for any other node. Each has its own queue. */
 export type Rank = 0 | 1 | 2

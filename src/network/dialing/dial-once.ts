@@ -4,17 +4,17 @@
  */
 
 import type { Multiaddr } from '@multiformats/multiaddr'
-import type { PublicKey } from '../../base/model/index.js'
-import { isRelayed } from '../addresses/addresses.js'
-import { toPeerId, toPublicKey } from '../addresses/peer-id.js'
-import { realmOf } from '../addresses/realms.js'
-import type { Context } from '../context.js'
-import { classifyDialError, type DialOutcome } from '../dial-outcome.js'
-import type { Endpoint } from '../endpoint.js'
-import { describeDialError } from '../errors.js'
-import type { Peers } from '../peers/peers.js'
-import { rankOf } from './backoff.js'
-import type { Target } from './dial-target.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { isRelayed } from '../addresses/addresses.ts'
+import { toPeerId, toPublicKey } from '../addresses/peer-id.ts'
+import { realmOf } from '../addresses/realms.ts'
+import type { Context } from '../context.ts'
+import { classifyDialError, type DialOutcome } from '../dial-outcome.ts'
+import type { Endpoint } from '../endpoint.ts'
+import { describeDialError } from '../errors.ts'
+import type { Peers } from '../peers/peers.ts'
+import { rankOf } from './backoff.ts'
+import type { Target } from './dial-target.ts'
 
 interface DialResult {
   /** The peer's key, if it has passed hello. */

@@ -4,12 +4,12 @@
  * turns between the unconfirmed ones.
  */
 
-import type { PublicKey } from '../../base/model/index.js'
-import type { AddressBook } from '../addresses/address-book.js'
-import { relayOf } from '../addresses/addresses.js'
-import { toPeerId } from '../addresses/peer-id.js'
-import type { Context } from '../context.js'
-import type { Peers } from '../peers/peers.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import type { AddressBook } from '../addresses/address-book.ts'
+import { relayOf } from '../addresses/addresses.ts'
+import { toPeerId } from '../addresses/peer-id.ts'
+import type { Context } from '../context.ts'
+import type { Peers } from '../peers/peers.ts'
 
 export interface DialOrderParts extends Context {
   peers: Peers

@@ -3,8 +3,8 @@
  * address.
  */
 
-import type { PublicKey } from '../../base/model/index.js'
-import type { FailedDial } from '../dial-outcome.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import type { FailedDial } from '../dial-outcome.ts'
 
 /** A node to reach, by key, or by a configured address whose key we do not know yet. */
 export class Target {

@@ -7,18 +7,18 @@
  * overloaded node does not blame its peers.
  */
 
-import type { PublicKey } from '../../base/model/index.js'
-import { activeNow } from '../../base/util/active-clock.js'
-import { BoundedMap } from '../../base/util/collections/index.js'
-import { backoffAfter } from '../../base/util/pause.js'
-import type { Context } from '../context.js'
-import { pingByStream, pingConnection } from '../patches/ping.js'
-import { socketOf } from '../patches/socket.js'
-import { queueingOf, silenceOf, slackOf } from '../peers/delay.js'
-import type { Link, Peer } from '../peers/link.js'
-import type { Peers } from '../peers/peers.js'
-import { Deadline, withDeadline } from '../wire/deadline.js'
-import type { Dialer } from './dialer.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { activeNow } from '../../base/util/active-clock.ts'
+import { BoundedMap } from '../../base/util/collections/index.ts'
+import { backoffAfter } from '../../base/util/pause.ts'
+import type { Context } from '../context.ts'
+import { pingByStream, pingConnection } from '../patches/ping.ts'
+import { socketOf } from '../patches/socket.ts'
+import { queueingOf, silenceOf, slackOf } from '../peers/delay.ts'
+import type { Link, Peer } from '../peers/link.ts'
+import type { Peers } from '../peers/peers.ts'
+import { Deadline, withDeadline } from '../wire/deadline.ts'
+import type { Dialer } from './dialer.ts'
 
 export interface LivenessParts extends Context {
   peers: Peers

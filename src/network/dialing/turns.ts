@@ -7,10 +7,10 @@
  * immediately, and stops waiting as soon as one turns out to be ahead of it.
  */
 
-import type { PublicKey } from '../../base/model/index.js'
-import type { AddressBook } from '../addresses/address-book.js'
-import type { Context } from '../context.js'
-import type { Target } from './dial-target.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import type { AddressBook } from '../addresses/address-book.ts'
+import type { Context } from '../context.ts'
+import type { Target } from './dial-target.ts'
 
 export interface TurnParts extends Context {
   book: AddressBook

@@ -4,14 +4,14 @@
  * gossip/monitor.ts closes the relayed one.
  */
 
-import type { PublicKey } from '../../base/model/index.js'
-import type { AddressBook } from '../addresses/address-book.js'
-import { withPeerId } from '../addresses/addresses.js'
-import type { Context } from '../context.js'
-import type { Endpoint } from '../endpoint.js'
-import type { Contacts } from '../peers/contacts.js'
-import type { Peer } from '../peers/link.js'
-import type { Peers } from '../peers/peers.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import type { AddressBook } from '../addresses/address-book.ts'
+import { withPeerId } from '../addresses/addresses.ts'
+import type { Context } from '../context.ts'
+import type { Endpoint } from '../endpoint.ts'
+import type { Contacts } from '../peers/contacts.ts'
+import type { Peer } from '../peers/link.ts'
+import type { Peers } from '../peers/peers.ts'
 
 export interface UpgradesParts extends Context {
   endpoint: Endpoint

@@ -5,9 +5,9 @@
  */
 
 import type { Socket } from 'node:net'
-import { FairQueue } from '../../base/util/collections/index.js'
-import { addressGroupOf } from '../../base/util/rates/address.js'
-import { ipOf } from '../addresses/addresses.js'
+import { FairQueue } from '../../base/util/collections/index.ts'
+import { addressGroupOf } from '../../base/util/rates/address.ts'
+import { ipOf } from '../addresses/addresses.ts'
 
 export class HalfOpenSockets {
   readonly #max: number

@@ -8,16 +8,16 @@
  */
 
 import type { Socket } from 'node:net'
-import { AcceptQueue } from '../../base/util/rates/accept-queue.js'
-import { addressGroupOf } from '../../base/util/rates/address.js'
-import { plainIp } from '../addresses/ip.js'
-import type { Context } from '../context.js'
-import type { Endpoint } from '../endpoint.js'
-import type { SocketGate } from '../patches/listeners.js'
-import { socketOf } from '../patches/socket.js'
-import { HalfOpenSockets } from './half-open.js'
-import type { TimeSharing } from './time-sharing.js'
-import type { TrustedIps } from './trusted-ips.js'
+import { AcceptQueue } from '../../base/util/rates/accept-queue.ts'
+import { addressGroupOf } from '../../base/util/rates/address.ts'
+import { plainIp } from '../addresses/ip.ts'
+import type { Context } from '../context.ts'
+import type { Endpoint } from '../endpoint.ts'
+import type { SocketGate } from '../patches/listeners.ts'
+import { socketOf } from '../patches/socket.ts'
+import { HalfOpenSockets } from './half-open.ts'
+import type { TimeSharing } from './time-sharing.ts'
+import type { TrustedIps } from './trusted-ips.ts'
 
 /** The limit while the node is serving users. A handshake costs two milliseconds or more. */
 const HANDSHAKES_PER_SECOND = 50

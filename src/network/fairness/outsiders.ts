@@ -6,9 +6,9 @@
  */
 
 import type { Socket } from 'node:net'
-import { TimeShare } from '../../base/util/rates/time-share.js'
-import { startWorkTimer } from '../../base/util/rates/work-timer.js'
-import type { Context } from '../context.js'
+import { TimeShare } from '../../base/util/rates/time-share.ts'
+import { startWorkTimer } from '../../base/util/rates/work-timer.ts'
+import type { Context } from '../context.ts'
 
 /** The time that outsiders may take in one turn of the event loop. */
 const TURN_MS = 5

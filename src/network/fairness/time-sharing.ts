@@ -5,16 +5,16 @@
  */
 
 import type { Connection } from '@libp2p/interface'
-import type { PublicKey } from '../../base/model/index.js'
-import { PeerTimes } from '../../base/util/rates/peer-rates.js'
-import type { TimeShare } from '../../base/util/rates/time-share.js'
-import { relayOf } from '../addresses/addresses.js'
-import { toPublicKey } from '../addresses/peer-id.js'
-import type { Context } from '../context.js'
-import { socketOf } from '../patches/socket.js'
-import type { Link } from '../peers/link.js'
-import type { Peers } from '../peers/peers.js'
-import { Outsiders } from './outsiders.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { PeerTimes } from '../../base/util/rates/peer-rates.ts'
+import type { TimeShare } from '../../base/util/rates/time-share.ts'
+import { relayOf } from '../addresses/addresses.ts'
+import { toPublicKey } from '../addresses/peer-id.ts'
+import type { Context } from '../context.ts'
+import { socketOf } from '../patches/socket.ts'
+import type { Link } from '../peers/link.ts'
+import type { Peers } from '../peers/peers.ts'
+import { Outsiders } from './outsiders.ts'
 
 export interface TimeSharingParts extends Context {
   peers: Peers

@@ -1,10 +1,10 @@
-import type { PublicKey } from '../../base/model/index.js'
-import { addressGroupOf } from '../../base/util/rates/address.js'
-import type { AddressBook } from '../addresses/address-book.js'
-import { ipOf, isRelayed, needsRelay } from '../addresses/addresses.js'
-import type { Context } from '../context.js'
-import { remoteOf } from '../patches/socket.js'
-import type { Peers } from '../peers/peers.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { addressGroupOf } from '../../base/util/rates/address.ts'
+import type { AddressBook } from '../addresses/address-book.ts'
+import { ipOf, isRelayed, needsRelay } from '../addresses/addresses.ts'
+import type { Context } from '../context.ts'
+import { remoteOf } from '../patches/socket.ts'
+import type { Peers } from '../peers/peers.ts'
 
 export interface TrustedIpsParts extends Context {
   peers: Peers

@@ -12,12 +12,12 @@
  */
 
 import type { Logger } from 'pino'
-import { CodecError } from '../../base/codec/index.js'
-import type { PublicKey } from '../../base/model/index.js'
-import { BoundedMap } from '../../base/util/collections/index.js'
-import { messageOf } from '../../base/util/thrown.js'
-import type { RequestOptions } from '../index.js'
-import { type Ask, LAP_MS, Race, type Turn } from './race.js'
+import { CodecError } from '../../base/codec/index.ts'
+import type { PublicKey } from '../../base/model/index.ts'
+import { BoundedMap } from '../../base/util/collections/index.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import type { RequestOptions } from '../index.ts'
+import { type Ask, LAP_MS, Race, type Turn } from './race.ts'
 
 /** After this long, an answer goes on only while it arrives at an honest link's pace. */
 export const ANSWER_MS_MAX = 180_000

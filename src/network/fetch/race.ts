@@ -7,7 +7,7 @@
  * blamed for that time.
  */
 
-import type { PublicKey } from '../../base/model/index.js'
+import type { PublicKey } from '../../base/model/index.ts'
 
 /** The shortest lap, and so the longest that a slow source goes without a rival at the start of a fetch. */
 export const LAP_MS = 500

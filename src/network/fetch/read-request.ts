@@ -1,5 +1,5 @@
-import { CodecError } from '../../base/codec/index.js'
-import { RequestError } from '../index.js'
+import { CodecError } from '../../base/codec/index.ts'
+import { RequestError } from '../index.ts'
 
 /** Decodes a peer's request. A malformed request is refused with the decoder's reason. */
 export function readRequest<T>(read: () => T): T {

@@ -5,7 +5,7 @@
  * for every accepted message while there is a cut.
  */
 
-import type { PublicKey } from '../../base/model/index.js'
+import type { PublicKey } from '../../base/model/index.ts'
 
 /** Several nodes forward each message, because one of them may be silent or hostile. */
 const MAX_FORWARDERS = 3

@@ -2,7 +2,7 @@
  * Bounds the total memory of the gossip that waits to be sent to slow peers. gossip.ts applies it to non-validators.
  */
 
-import type { PeerOutbox } from './outbox.js'
+import type { PeerOutbox } from './outbox.ts'
 
 /** The memory overhead of each buffered piece. */
 const PIECE_BYTES = 256

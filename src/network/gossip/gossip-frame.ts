@@ -10,7 +10,7 @@
 
 import { RPC } from '@libp2p/gossipsub/message'
 import { Uint8ArrayList } from 'uint8arraylist'
-import { encodeVarint } from '../wire/chunks.js'
+import { encodeVarint } from '../wire/chunks.ts'
 
 const SUBSCRIPTION = 1
 const MESSAGE = 2

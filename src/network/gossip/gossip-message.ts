@@ -5,9 +5,9 @@
 
 import { randomInt } from 'node:crypto'
 import type { RPC } from '@libp2p/gossipsub/message'
-import { blake3Hex } from '../../base/crypto/index.js'
-import type { ScoreRule } from '../scores.js'
-import type { Topic } from '../types.js'
+import { blake3Hex } from '../../base/crypto/index.ts'
+import type { ScoreRule } from '../scores.ts'
+import type { Topic } from '../types.ts'
 
 /** Tag and nonce before the content. */
 export const HEADER_BYTES = 5

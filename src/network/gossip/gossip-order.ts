@@ -3,7 +3,7 @@
  * topic `npl` on which the contract's instances message each other during an execution.
  */
 
-import { type Chunk, endsWith } from '../wire/chunks.js'
+import { type Chunk, endsWith } from '../wire/chunks.ts'
 
 /** The party line may send this fraction of the bytes that overtake it, so that consensus cannot starve it. */
 const PARTY_LINE_SHARE = 1 / 4

@@ -6,17 +6,17 @@
 
 import { setTimeout as delay, setImmediate as turn } from 'node:timers/promises'
 import type { Stream } from '@libp2p/interface'
-import { startWorkTimer } from '../../base/util/rates/work-timer.js'
-import { messageOf, toError } from '../../base/util/thrown.js'
-import type { Context } from '../context.js'
-import { RequestError } from '../errors.js'
-import type { Peer } from '../peers/link.js'
-import type { Peers } from '../peers/peers.js'
-import type { ScoreRule } from '../scores.js'
-import { Deadline } from '../wire/deadline.js'
-import { FrameReader } from '../wire/frames.js'
-import { type FramePart, MAX_FRAME_BYTES, splitFrame } from './gossip-frame.js'
-import type { Intake } from './intake.js'
+import { startWorkTimer } from '../../base/util/rates/work-timer.ts'
+import { messageOf, toError } from '../../base/util/thrown.ts'
+import type { Context } from '../context.ts'
+import { RequestError } from '../errors.ts'
+import type { Peer } from '../peers/link.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { ScoreRule } from '../scores.ts'
+import { Deadline } from '../wire/deadline.ts'
+import { FrameReader } from '../wire/frames.ts'
+import { type FramePart, MAX_FRAME_BYTES, splitFrame } from './gossip-frame.ts'
+import type { Intake } from './intake.ts'
 
 /** After this much work the reader yields to the event loop. */
 const TURN_MS = 5

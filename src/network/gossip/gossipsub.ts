@@ -12,12 +12,12 @@ import {
   type TopicValidatorFn
 } from '@libp2p/gossipsub'
 import { type Connection, type PeerId, type StreamHandler, start, stop, type Topology } from '@libp2p/interface'
-import { toHex } from '../../base/crypto/index.js'
-import type { Chunk } from '../wire/chunks.js'
-import { withOverrides } from '../wire/registrar.js'
-import { MAX_FRAME_BYTES, withLength } from './gossip-frame.js'
-import { messageIdOf } from './gossip-message.js'
-import { LocalStream } from './local-stream.js'
+import { toHex } from '../../base/crypto/index.ts'
+import type { Chunk } from '../wire/chunks.ts'
+import { withOverrides } from '../wire/registrar.ts'
+import { MAX_FRAME_BYTES, withLength } from './gossip-frame.ts'
+import { messageIdOf } from './gossip-message.ts'
+import { LocalStream } from './local-stream.ts'
 
 const OPTIONS: Partial<GossipsubOpts> = {
   // There is no mesh: a message is encoded once and goes straight to every subscriber.

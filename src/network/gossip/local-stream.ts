@@ -1,7 +1,7 @@
 import { type Logger, StreamMessageEvent } from '@libp2p/interface'
 import { AbstractStream, type SendResult } from '@libp2p/utils'
 import type { Uint8ArrayList } from 'uint8arraylist'
-import type { Chunk } from '../wire/chunks.js'
+import type { Chunk } from '../wire/chunks.ts'
 
 /**
  * A libp2p stream whose other end is in this process. gossipsub.ts gives one to the library for each peer, in place of

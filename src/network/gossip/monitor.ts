@@ -5,16 +5,16 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { PublicKey } from '../../base/model/index.js'
-import { activeNow } from '../../base/util/active-clock.js'
-import { BoundedMap } from '../../base/util/collections/index.js'
-import { backoffAfter } from '../../base/util/pause.js'
-import type { Context } from '../context.js'
-import { slackOf } from '../peers/delay.js'
-import type { Link, Peer } from '../peers/link.js'
-import type { Peers } from '../peers/peers.js'
-import type { Gossip } from './gossip.js'
-import { TOPICS } from './gossip-message.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { activeNow } from '../../base/util/active-clock.ts'
+import { BoundedMap } from '../../base/util/collections/index.ts'
+import { backoffAfter } from '../../base/util/pause.ts'
+import type { Context } from '../context.ts'
+import { slackOf } from '../peers/delay.ts'
+import type { Link, Peer } from '../peers/link.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Gossip } from './gossip.ts'
+import { TOPICS } from './gossip-message.ts'
 
 /** Mute streams are reopened each time this fraction of `noGossipTimeoutMs` passes. */
 const REOPEN_AFTER = 1 / 3

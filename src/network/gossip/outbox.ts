@@ -5,13 +5,13 @@
  */
 
 import type { Connection, Stream } from '@libp2p/interface'
-import { toError } from '../../base/util/thrown.js'
-import { STREAM_OPEN_MS } from '../limits.js'
-import type { Topic } from '../types.js'
-import type { Chunk } from '../wire/chunks.js'
-import { withDeadline } from '../wire/deadline.js'
-import { encodeSubscriptions, withLength } from './gossip-frame.js'
-import { SendQueue } from './gossip-order.js'
+import { toError } from '../../base/util/thrown.ts'
+import { STREAM_OPEN_MS } from '../limits.ts'
+import type { Topic } from '../types.ts'
+import type { Chunk } from '../wire/chunks.ts'
+import { withDeadline } from '../wire/deadline.ts'
+import { encodeSubscriptions, withLength } from './gossip-frame.ts'
+import { SendQueue } from './gossip-order.ts'
 
 export interface OutboxOptions {
   protocols: string[]

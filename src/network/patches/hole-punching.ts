@@ -6,8 +6,8 @@
 import { type DCUtRServiceComponents, dcutr } from '@libp2p/dcutr'
 import type { Connection, Startable, Stream, StreamHandler } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
-import { isRelayed } from '../addresses/addresses.js'
-import { type HelloGate, interceptStreams, withOverrides } from '../wire/registrar.js'
+import { isRelayed } from '../addresses/addresses.ts'
+import { type HelloGate, interceptStreams, withOverrides } from '../wire/registrar.ts'
 
 /**
  * Fault: DCUtR closes the relayed connection immediately, and the messages in flight on it are lost.

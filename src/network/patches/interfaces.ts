@@ -5,7 +5,7 @@
 
 import type { PeerDiscovery, Startable, Transport } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import { internalsOf } from '../../base/util/internals.js'
+import { internalsOf } from '../../base/util/internals.ts'
 
 /**
  * Fault: a listener on a wildcard address lists the interfaces whenever libp2p asks for its addresses, also in timers.

@@ -6,8 +6,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Server, Socket } from 'node:net'
 import type { Libp2p, Listener } from '@libp2p/interface'
-import { internalsOf } from '../../base/util/internals.js'
-import type { NetworkLimits } from '../limits.js'
+import { internalsOf } from '../../base/util/internals.ts'
+import type { NetworkLimits } from '../limits.ts'
 
 /** The members of the @libp2p/tcp and @libp2p/websockets listeners that this repair uses. */
 interface TcpListener {

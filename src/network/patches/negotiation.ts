@@ -11,8 +11,8 @@
 import type { Connection, Libp2p, MessageStream, Stream, StreamMuxer } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
 import type { AbstractMessageStream } from '@libp2p/utils'
-import { internalsOf } from '../../base/util/internals.js'
-import { withOverrides } from '../wire/registrar.js'
+import { internalsOf } from '../../base/util/internals.ts'
+import { withOverrides } from '../wire/registrar.ts'
 
 const KIB = 1024
 

@@ -7,12 +7,12 @@ import type { MessageStream } from '@libp2p/interface'
 import { noise } from '@libp2p/noise'
 import type { AbstractMessageStream } from '@libp2p/utils'
 import type { Uint8ArrayList } from 'uint8arraylist'
-import { loadSodium } from '../../base/crypto/sodium.js'
-import { internalsOf } from '../../base/util/internals.js'
-import { toError } from '../../base/util/thrown.js'
-import { type Chunk, flatten } from '../wire/chunks.js'
-import { createNoiseCrypto, TAG_BYTES } from '../wire/noise-crypto.js'
-import { type Framing, Splitter } from '../wire/splitter.js'
+import { loadSodium } from '../../base/crypto/sodium.ts'
+import { internalsOf } from '../../base/util/internals.ts'
+import { toError } from '../../base/util/thrown.ts'
+import { type Chunk, flatten } from '../wire/chunks.ts'
+import { createNoiseCrypto, TAG_BYTES } from '../wire/noise-crypto.ts'
+import { type Framing, Splitter } from '../wire/splitter.ts'
 
 const LENGTH_BYTES = 2
 /** Streams pause under backpressure, so an honest peer has at most a few windows and control frames waiting. */

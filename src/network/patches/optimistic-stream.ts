@@ -11,11 +11,11 @@
  */
 
 import type { Connection, Stream, StreamMuxer } from '@libp2p/interface'
-import { internalsOf } from '../../base/util/internals.js'
-import { RequestError } from '../errors.js'
-import { encodeVarint } from '../wire/chunks.js'
-import type { Deadline } from '../wire/deadline.js'
-import { FrameReader } from '../wire/frames.js'
+import { internalsOf } from '../../base/util/internals.ts'
+import { RequestError } from '../errors.ts'
+import { encodeVarint } from '../wire/chunks.ts'
+import type { Deadline } from '../wire/deadline.ts'
+import { FrameReader } from '../wire/frames.ts'
 
 const MULTISTREAM = '/multistream/1.0.0'
 const MAX_LINE_BYTES = 1024

@@ -9,8 +9,8 @@
 
 import type { Connection, Stream, StreamMessageEvent } from '@libp2p/interface'
 import { messageStreamToDuplex } from '@libp2p/utils'
-import { internalsOf } from '../../base/util/internals.js'
-import { finishStream, resumeReading, STREAM_BUFFER_BYTES } from '../wire/frames.js'
+import { internalsOf } from '../../base/util/internals.ts'
+import { finishStream, resumeReading, STREAM_BUFFER_BYTES } from '../wire/frames.ts'
 
 /** A side is paused when this many of its bytes wait for the other side. */
 const HELD_MAX_BYTES = 512 * 1024

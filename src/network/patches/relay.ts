@@ -9,10 +9,10 @@ import {
   circuitRelayTransport
 } from '@libp2p/circuit-relay-v2'
 import type { Libp2pEvents, PeerId, Transport, TypedEventTarget } from '@libp2p/interface'
-import { internalsOf } from '../../base/util/internals.js'
-import type { NetworkLimits } from '../limits.js'
-import { interceptStreams, withOverrides } from '../wire/registrar.js'
-import { addBackpressure } from './relay-backpressure.js'
+import { internalsOf } from '../../base/util/internals.ts'
+import type { NetworkLimits } from '../limits.ts'
+import { interceptStreams, withOverrides } from '../wire/registrar.ts'
+import { addBackpressure } from './relay-backpressure.ts'
 
 /** A week; with two hours, the timer that renews a reservation fails after the second time. */
 const RESERVATION_TTL_MS = 7 * 24 * 3600 * 1000

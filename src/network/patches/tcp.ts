@@ -4,10 +4,10 @@ import type { Socket } from 'node:net'
 import type { Transport } from '@libp2p/interface'
 import { type TCPComponents, type TCPOptions, tcp } from '@libp2p/tcp'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import { connectOrTunnel } from '../../base/net/proxy-tunnel.js'
-import { internalsOf } from '../../base/util/internals.js'
-import { lookup, TCP_DIAL_OPTIONS } from '../addresses/dns-lookup.js'
-import { ProxyFailure } from '../wire/deadline.js'
+import { connectOrTunnel } from '../../base/net/proxy-tunnel.ts'
+import { internalsOf } from '../../base/util/internals.ts'
+import { lookup, TCP_DIAL_OPTIONS } from '../addresses/dns-lookup.ts'
+import { ProxyFailure } from '../wire/deadline.ts'
 
 interface Dialer {
   _connect(address: Multiaddr, options: { signal: AbortSignal; onProgress?: (event: Event) => void }): Promise<Socket>

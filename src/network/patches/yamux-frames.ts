@@ -12,9 +12,9 @@
  */
 
 import type { StreamMuxer } from '@libp2p/interface'
-import { internalsOf } from '../../base/util/internals.js'
-import { type Chunk, flatten } from '../wire/chunks.js'
-import { type Framing, Splitter } from '../wire/splitter.js'
+import { internalsOf } from '../../base/util/internals.ts'
+import { type Chunk, flatten } from '../wire/chunks.ts'
+import { type Framing, Splitter } from '../wire/splitter.ts'
 
 const LIBRARY = '@libp2p/yamux'
 const HEADER_BYTES = 12

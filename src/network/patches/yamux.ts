@@ -5,9 +5,9 @@
 
 import type { StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
 import { type YamuxMuxerInit, yamux } from '@libp2p/yamux'
-import { internalsOf } from '../../base/util/internals.js'
-import { toError } from '../../base/util/thrown.js'
-import { boundFrames } from './yamux-frames.js'
+import { internalsOf } from '../../base/util/internals.ts'
+import { toError } from '../../base/util/thrown.ts'
+import { boundFrames } from './yamux-frames.ts'
 
 /** The members of a @libp2p/yamux 8 stream that this repair uses. */
 interface YamuxStream {

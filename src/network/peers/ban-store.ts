@@ -1,9 +1,9 @@
 import type { Datastore } from 'interface-datastore'
 import type { Logger } from 'pino'
 import * as v from 'valibot'
-import type { PublicKey } from '../../base/model/index.js'
-import { PeerRecords } from '../addresses/records.js'
-import type { PeerScores } from '../scores.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { PeerRecords } from '../addresses/records.ts'
+import type { PeerScores } from '../scores.ts'
 
 const PREFIX = '/hp/bans/'
 const Stored = v.object({

@@ -4,16 +4,16 @@
  * ../addresses/address-rules.ts. A "transport" is a multiaddr without its final /p2p part.
  */
 
-import type { PublicKey } from '../../base/model/index.js'
-import { BoundedMap } from '../../base/util/collections/index.js'
-import type { AddressBook } from '../addresses/address-book.js'
-import { checkToldAddresses } from '../addresses/address-rules.js'
-import { ipOf, isLoopback, isRelayed, needsRelay, parseAddress, relayOf, throughRelay } from '../addresses/addresses.js'
-import { toPeerId } from '../addresses/peer-id.js'
-import type { Context } from '../context.js'
-import type { Peer } from './link.js'
-import { originOf } from './origin.js'
-import type { Peers } from './peers.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { BoundedMap } from '../../base/util/collections/index.ts'
+import type { AddressBook } from '../addresses/address-book.ts'
+import { checkToldAddresses } from '../addresses/address-rules.ts'
+import { ipOf, isLoopback, isRelayed, needsRelay, parseAddress, relayOf, throughRelay } from '../addresses/addresses.ts'
+import { toPeerId } from '../addresses/peer-id.ts'
+import type { Context } from '../context.ts'
+import type { Peer } from './link.ts'
+import { originOf } from './origin.ts'
+import type { Peers } from './peers.ts'
 
 export interface ContactsParts extends Context {
   peers: Peers

@@ -9,10 +9,10 @@ import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import type { LevelDatastore } from 'datastore-level'
 import type { Logger } from 'pino'
-import { undoCleanup } from '../../base/leveldb/before-open.js'
-import { LevelFileGuard } from '../../base/leveldb/file-guard.js'
-import { makeDirs } from '../../base/util/files.js'
-import { SetAside } from '../../base/util/set-aside.js'
+import { undoCleanup } from '../../base/leveldb/before-open.ts'
+import { LevelFileGuard } from '../../base/leveldb/file-guard.ts'
+import { makeDirs } from '../../base/util/files.ts'
+import { SetAside } from '../../base/util/set-aside.ts'
 
 type Level = ClassicLevel<string, Uint8Array>
 

@@ -4,8 +4,8 @@
  * are. A peer can delay its pongs on purpose, so what it gains by that is capped.
  */
 
-import { activeNow } from '../../base/util/active-clock.js'
-import type { Peer } from './link.js'
+import { activeNow } from '../../base/util/active-clock.ts'
+import type { Peer } from './link.ts'
 
 /** An exchange takes up to two round trips, and TCP needs as long again to repair a loss. */
 const ROUND_TRIPS = 4

@@ -4,8 +4,8 @@
  * shows that both instances are alive.
  */
 
-import type { PublicKey } from '../../base/model/index.js'
-import { BoundedMap } from '../../base/util/collections/index.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { BoundedMap } from '../../base/util/collections/index.ts'
 
 /** The code for a duplicate key in the reply to a hello. A reply that accepts the peer can carry it too. */
 export const DUPLICATE_KEY = 'twin'

@@ -4,11 +4,11 @@
  */
 
 import type { Connection, Stream } from '@libp2p/interface'
-import { Goodbye } from '../../base/codec/pb/network.js'
-import { Deadline, raceAbort } from '../wire/deadline.js'
-import { decodeLenient, printable } from '../wire/decode.js'
-import { FRAME_MESSAGE, FrameReader, finishStream, writeFrame } from '../wire/frames.js'
-import { GOODBYE_PROTOCOL } from './hello.js'
+import { Goodbye } from '../../base/codec/pb/network.ts'
+import { Deadline, raceAbort } from '../wire/deadline.ts'
+import { decodeLenient, printable } from '../wire/decode.ts'
+import { FRAME_MESSAGE, FrameReader, finishStream, writeFrame } from '../wire/frames.ts'
+import { GOODBYE_PROTOCOL } from './hello.ts'
 
 const TIMEOUT_MS = 1000
 const MAX_BYTES = 1024

@@ -3,9 +3,9 @@
  * the key, whether or not it is listed. So a flood can crowd the list, but it keeps nobody out.
  */
 
-import type { PublicKey } from '../../base/model/index.js'
-import { isNodeName } from '../../base/model/node-name.js'
-import { chooseEvicted } from '../addresses/eviction.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { isNodeName } from '../../base/model/node-name.ts'
+import { chooseEvicted } from '../addresses/eviction.ts'
 
 export const KNOCKS_MAX = 64
 /** A waiting node knocks every few seconds. */

@@ -4,10 +4,10 @@
  */
 
 import type { Connection } from '@libp2p/interface'
-import type { PublicKey } from '../../base/model/index.js'
-import { activeNow } from '../../base/util/active-clock.js'
-import { isRelayed } from '../addresses/addresses.js'
-import type { HelloInfo, PeerStatus } from '../types.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { activeNow } from '../../base/util/active-clock.ts'
+import { isRelayed } from '../addresses/addresses.ts'
+import type { HelloInfo, PeerStatus } from '../types.ts'
 
 export interface Peer {
   publicKey: PublicKey

@@ -1,9 +1,9 @@
 /** Remembers when links to validators were lost, so that what was heard before that is not taken for news. */
 
-import type { PublicKey } from '../../base/model/index.js'
-import { BoundedMap } from '../../base/util/collections/index.js'
-import type { Context } from '../context.js'
-import type { Peers } from './peers.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { BoundedMap } from '../../base/util/collections/index.ts'
+import type { Context } from '../context.ts'
+import type { Peers } from './peers.ts'
 
 export class Losses {
   /** By `performance.now`. */

@@ -4,11 +4,11 @@
  */
 
 import type { Connection } from '@libp2p/interface'
-import { isLoopback } from '../addresses/addresses.js'
-import { toPublicKey } from '../addresses/peer-id.js'
-import type { Context } from '../context.js'
-import { remoteOf, socketOf } from '../patches/socket.js'
-import { isForwarded } from '../patches/websockets.js'
+import { isLoopback } from '../addresses/addresses.ts'
+import { toPublicKey } from '../addresses/peer-id.ts'
+import type { Context } from '../context.ts'
+import { remoteOf, socketOf } from '../patches/socket.ts'
+import { isForwarded } from '../patches/websockets.ts'
 
 /** Like `remoteOf`, but empty if the connection's address is, or may be, that of a forwarder. */
 export function originOf({ options, members }: Pick<Context, 'options' | 'members'>, connection: Connection): string {

@@ -1,6 +1,6 @@
-import type { PublicKey } from '../../base/model/index.js'
-import { BoundedMap } from '../../base/util/collections/index.js'
-import type { Refusal } from '../types.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { BoundedMap } from '../../base/util/collections/index.ts'
+import type { Refusal } from '../types.ts'
 
 const MAX_TOLD_REASONS = 1000
 

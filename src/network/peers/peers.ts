@@ -8,19 +8,19 @@
  */
 
 import type { Connection } from '@libp2p/interface'
-import type { PublicKey } from '../../base/model/index.js'
-import { activeNow, setActiveTimeout } from '../../base/util/active-clock.js'
-import type { Emitter } from '../../base/util/collections/index.js'
-import { toPeerId } from '../addresses/peer-id.js'
-import type { Context } from '../context.js'
-import { createEmitter } from '../context.js'
-import { localAddressOf } from '../patches/socket.js'
-import type { PeerScores, ScoreRule } from '../scores.js'
-import type { HelloInfo, PeerStatus } from '../types.js'
-import { silenceOf } from './delay.js'
-import { sayGoodbye } from './goodbye.js'
-import { Link, type Peer, statusOf } from './link.js'
-import { PeerNotes } from './peer-notes.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { activeNow, setActiveTimeout } from '../../base/util/active-clock.ts'
+import type { Emitter } from '../../base/util/collections/index.ts'
+import { toPeerId } from '../addresses/peer-id.ts'
+import type { Context } from '../context.ts'
+import { createEmitter } from '../context.ts'
+import { localAddressOf } from '../patches/socket.ts'
+import type { PeerScores, ScoreRule } from '../scores.ts'
+import type { HelloInfo, PeerStatus } from '../types.ts'
+import { silenceOf } from './delay.ts'
+import { sayGoodbye } from './goodbye.ts'
+import { Link, type Peer, statusOf } from './link.ts'
+import { PeerNotes } from './peer-notes.ts'
 
 export interface PeersParts extends Context {
   scores: PeerScores

@@ -5,11 +5,11 @@
  */
 
 import type { Connection } from '@libp2p/interface'
-import type { PublicKey } from '../../base/model/index.js'
-import { toPublicKey } from '../addresses/peer-id.js'
-import type { Context } from '../context.js'
-import type { HelloInfo } from '../types.js'
-import type { HelloDecision } from './hello.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { toPublicKey } from '../addresses/peer-id.ts'
+import type { Context } from '../context.ts'
+import type { HelloInfo } from '../types.ts'
+import type { HelloDecision } from './hello.ts'
 
 type Rules = Pick<Context, 'options' | 'members'>
 

@@ -5,13 +5,13 @@
 
 import type { Datastore } from 'interface-datastore'
 import * as v from 'valibot'
-import type { PublicKey } from '../../base/model/index.js'
-import { isNodeName } from '../../base/model/node-name.js'
-import { activeNow } from '../../base/util/active-clock.js'
-import { PeerRecords } from '../addresses/records.js'
-import type { Context } from '../context.js'
-import type { Peer } from './link.js'
-import type { Peers } from './peers.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { isNodeName } from '../../base/model/node-name.ts'
+import { activeNow } from '../../base/util/active-clock.ts'
+import { PeerRecords } from '../addresses/records.ts'
+import type { Context } from '../context.ts'
+import type { Peer } from './link.ts'
+import type { Peers } from './peers.ts'
 
 /** After a crash of this node, a stored time is at most this much too early. */
 const SAVE_MS = 60_000

@@ -1,8 +1,8 @@
 /** Negotiates the wire version in the hello handshake. Each side offers a range of versions, and they must overlap. */
 
-import type { PublicKey } from '../../base/model/index.js'
-import { WIRE } from '../../base/model/wire.js'
-import type { HelloInfo, LocalNode } from '../types.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { WIRE } from '../../base/model/wire.ts'
+import type { HelloInfo, LocalNode } from '../types.ts'
 
 type Versions = Pick<HelloInfo, 'protocolVersion' | 'newestVersion'>
 

@@ -6,17 +6,17 @@
  */
 
 import type { Connection, Stream } from '@libp2p/interface'
-import type { PublicKey } from '../../base/model/index.js'
-import { toError } from '../../base/util/thrown.js'
-import { toPublicKey } from '../addresses/peer-id.js'
-import type { Admission } from '../admission.js'
-import type { Context } from '../context.js'
-import type { Dialer } from '../dialing/dialer.js'
-import type { Endpoint } from '../endpoint.js'
-import { remoteOf } from '../patches/socket.js'
-import { silenceOf } from '../peers/delay.js'
-import { DUPLICATE_KEY, DUPLICATE_KEY_ADVICE, DuplicateKeys } from '../peers/duplicate-keys.js'
-import { readGoodbye } from '../peers/goodbye.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { toError } from '../../base/util/thrown.ts'
+import { toPublicKey } from '../addresses/peer-id.ts'
+import type { Admission } from '../admission.ts'
+import type { Context } from '../context.ts'
+import type { Dialer } from '../dialing/dialer.ts'
+import type { Endpoint } from '../endpoint.ts'
+import { remoteOf } from '../patches/socket.ts'
+import { silenceOf } from '../peers/delay.ts'
+import { DUPLICATE_KEY, DUPLICATE_KEY_ADVICE, DuplicateKeys } from '../peers/duplicate-keys.ts'
+import { readGoodbye } from '../peers/goodbye.ts'
 import {
   describeHelloFailure,
   exchangeHello,
@@ -24,17 +24,17 @@ import {
   HELLO_PROTOCOL,
   type HelloDecision,
   judgeHello
-} from '../peers/hello.js'
-import { type Link, statusOf } from '../peers/link.js'
-import { originOf } from '../peers/origin.js'
-import type { Peers } from '../peers/peers.js'
-import { helloForStranger, NO_LONGER_ADMITTED, RESTRICTED } from '../peers/restriction.js'
-import { describeOutdated, newestOf, offerTo } from '../peers/versions.js'
-import type { PeerScores } from '../scores.js'
-import type { SelfInfo } from '../self-info.js'
-import type { HelloInfo } from '../types.js'
-import { Deadline, withDeadline } from '../wire/deadline.js'
-import { finishStream } from '../wire/frames.js'
+} from '../peers/hello.ts'
+import { type Link, statusOf } from '../peers/link.ts'
+import { originOf } from '../peers/origin.ts'
+import type { Peers } from '../peers/peers.ts'
+import { helloForStranger, NO_LONGER_ADMITTED, RESTRICTED } from '../peers/restriction.ts'
+import { describeOutdated, newestOf, offerTo } from '../peers/versions.ts'
+import type { PeerScores } from '../scores.ts'
+import type { SelfInfo } from '../self-info.ts'
+import type { HelloInfo } from '../types.ts'
+import { Deadline, withDeadline } from '../wire/deadline.ts'
+import { finishStream } from '../wire/frames.ts'
 
 export interface GreeterParts extends Context {
   endpoint: Endpoint

@@ -4,21 +4,21 @@
  * regular round, and more often while validators are missing. The answers go to the address book and the dialer.
  */
 
-import { PeerList } from '../../base/codec/pb/network.js'
-import type { PublicKey } from '../../base/model/index.js'
-import { TokenBucket } from '../../base/util/rates/token-bucket.js'
-import type { Context } from '../context.js'
-import type { Dialer } from '../dialing/dialer.js'
-import type { Liveness } from '../dialing/liveness.js'
-import type { Upgrades } from '../dialing/upgrades.js'
-import type { Contacts } from '../peers/contacts.js'
-import type { Peer } from '../peers/link.js'
-import type { Peers } from '../peers/peers.js'
-import type { CommonRelays } from '../reach/common-relays.js'
-import type { RequestClient } from '../requests/client.js'
-import type { RequestServer } from '../requests/server.js'
-import type { PeerScores } from '../scores.js'
-import { fromHex } from '../wire/decode.js'
+import { PeerList } from '../../base/codec/pb/network.ts'
+import type { PublicKey } from '../../base/model/index.ts'
+import { TokenBucket } from '../../base/util/rates/token-bucket.ts'
+import type { Context } from '../context.ts'
+import type { Dialer } from '../dialing/dialer.ts'
+import type { Liveness } from '../dialing/liveness.ts'
+import type { Upgrades } from '../dialing/upgrades.ts'
+import type { Contacts } from '../peers/contacts.ts'
+import type { Peer } from '../peers/link.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { CommonRelays } from '../reach/common-relays.ts'
+import type { RequestClient } from '../requests/client.ts'
+import type { RequestServer } from '../requests/server.ts'
+import type { PeerScores } from '../scores.ts'
+import { fromHex } from '../wire/decode.ts'
 
 export interface PeerExchangeParts extends Context {
   peers: Peers

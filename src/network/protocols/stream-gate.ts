@@ -4,13 +4,13 @@
  */
 
 import type { Connection, Libp2p, Stream } from '@libp2p/interface'
-import type { Context } from '../context.js'
-import { NewStreams, offerOnly } from '../patches/negotiation.js'
-import { HELLO_PROTOCOL } from '../peers/hello.js'
-import type { Peers } from '../peers/peers.js'
-import { isFromStranger, RESTRICTED } from '../peers/restriction.js'
-import { resumeReading } from '../wire/frames.js'
-import { ENTRY_PROTOCOL, INTRODUCE_PROTOCOL, JOIN_PROTOCOL, KNOCK_PROTOCOL } from './invitation.js'
+import type { Context } from '../context.ts'
+import { NewStreams, offerOnly } from '../patches/negotiation.ts'
+import { HELLO_PROTOCOL } from '../peers/hello.ts'
+import type { Peers } from '../peers/peers.ts'
+import { isFromStranger, RESTRICTED } from '../peers/restriction.ts'
+import { resumeReading } from '../wire/frames.ts'
+import { ENTRY_PROTOCOL, INTRODUCE_PROTOCOL, JOIN_PROTOCOL, KNOCK_PROTOCOL } from './invitation.ts'
 
 /** A node needs these to be admitted. In a closed network, they tell a stranger only that it is refused. */
 const FOR_ANYBODY = [HELLO_PROTOCOL, JOIN_PROTOCOL, ENTRY_PROTOCOL, INTRODUCE_PROTOCOL, KNOCK_PROTOCOL]

@@ -8,16 +8,16 @@
  * need each other, and are left out, because their pairs would grow with the square of their number.
  */
 
-import type { PublicKey } from '../../base/model/index.js'
-import { activeNow } from '../../base/util/active-clock.js'
-import { BoundedMap } from '../../base/util/collections/index.js'
-import type { AddressBook } from '../addresses/address-book.js'
-import type { Context } from '../context.js'
-import type { Dialer } from '../dialing/dialer.js'
-import type { Contacts } from '../peers/contacts.js'
-import type { Peer } from '../peers/link.js'
-import type { Peers } from '../peers/peers.js'
-import type { Relays } from './relays.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { activeNow } from '../../base/util/active-clock.ts'
+import { BoundedMap } from '../../base/util/collections/index.ts'
+import type { AddressBook } from '../addresses/address-book.ts'
+import type { Context } from '../context.ts'
+import type { Dialer } from '../dialing/dialer.ts'
+import type { Contacts } from '../peers/contacts.ts'
+import type { Peer } from '../peers/link.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Relays } from './relays.ts'
 
 export interface CommonRelaysParts extends Context {
   peers: Peers

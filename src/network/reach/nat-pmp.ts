@@ -3,8 +3,8 @@
  * accepts datagrams from any sender, and a short one ends the process with an uncaught exception.
  */
 import { createSocket } from 'node:dgram'
-import { backoffAfter } from '../../base/util/pause.js'
-import { raceAbort } from '../wire/deadline.js'
+import { backoffAfter } from '../../base/util/pause.ts'
+import { raceAbort } from '../wire/deadline.ts'
 
 const NAT_PMP_PORT = 5351
 const OP_EXTERNAL_IP = 0

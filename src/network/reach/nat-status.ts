@@ -1,6 +1,6 @@
-import { activeNow } from '../../base/util/active-clock.js'
-import type { Context } from '../context.js'
-import type { ReachabilityInfo } from '../types.js'
+import { activeNow } from '../../base/util/active-clock.ts'
+import type { Context } from '../context.ts'
+import type { ReachabilityInfo } from '../types.ts'
 
 /** If no peer has answered a dial-back for this long, the node uses relays to be safe. */
 const DIAL_BACK_WAIT_MS = 15_000

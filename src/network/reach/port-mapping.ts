@@ -4,17 +4,17 @@
  */
 
 import { networkInterfaces } from 'node:os'
-import { backoffAfter } from '../../base/util/pause.js'
-import { messageOf } from '../../base/util/thrown.js'
-import { isPublicIp } from '../addresses/ip.js'
-import type { Context } from '../context.js'
-import type { Endpoint } from '../endpoint.js'
-import type { PortMappingInfo } from '../types.js'
-import { createStopper, withDeadline } from '../wire/deadline.js'
-import { localAddressTowards, readDefaultGateway } from './gateway.js'
-import { NatPmp } from './nat-pmp.js'
-import { findRouter } from './ssdp.js'
-import { UpnpRouter } from './upnp.js'
+import { backoffAfter } from '../../base/util/pause.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import { isPublicIp } from '../addresses/ip.ts'
+import type { Context } from '../context.ts'
+import type { Endpoint } from '../endpoint.ts'
+import type { PortMappingInfo } from '../types.ts'
+import { createStopper, withDeadline } from '../wire/deadline.ts'
+import { localAddressTowards, readDefaultGateway } from './gateway.ts'
+import { NatPmp } from './nat-pmp.ts'
+import { findRouter } from './ssdp.ts'
+import { UpnpRouter } from './upnp.ts'
 
 const SEARCH_TIMEOUT_MS = 10_000
 const MAP_TIMEOUT_MS = 10_000

@@ -6,15 +6,15 @@
  * change, and pays nothing for them.
  */
 
-import { bytesToHex, CodecError } from '../../base/codec/canonical.js'
-import type * as pb from '../../base/codec/pb/network.js'
-import type { PublicKey } from '../../base/model/index.js'
-import { relayKeyOf } from '../addresses/addresses.js'
-import type { Context } from '../context.js'
-import type { Peers } from '../peers/peers.js'
-import type { RelayUse } from '../types.js'
-import { fromHex } from '../wire/decode.js'
-import type { Relays } from './relays.js'
+import { bytesToHex, CodecError } from '../../base/codec/canonical.ts'
+import type * as pb from '../../base/codec/pb/network.ts'
+import type { PublicKey } from '../../base/model/index.ts'
+import { relayKeyOf } from '../addresses/addresses.ts'
+import type { Context } from '../context.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { RelayUse } from '../types.ts'
+import { fromHex } from '../wire/decode.ts'
+import type { Relays } from './relays.ts'
 
 export const MAX_REPORTED_RELAYS = 32
 /** In all entries together. */

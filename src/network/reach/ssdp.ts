@@ -1,7 +1,7 @@
 /** SSDP, the discovery step of UPnP: searches the local network by multicast for a router that can forward ports. */
 
 import { createSocket } from 'node:dgram'
-import { raceAbort } from '../wire/deadline.js'
+import { raceAbort } from '../wire/deadline.ts'
 
 const GROUP = { address: '239.255.255.250', port: 1900 }
 const ROUTER = 'urn:schemas-upnp-org:device:InternetGatewayDevice:'

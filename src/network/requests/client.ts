@@ -5,15 +5,15 @@
  */
 
 import type { Connection, Stream } from '@libp2p/interface'
-import { Failure } from '../../base/codec/pb/network.js'
-import type { PublicKey } from '../../base/model/index.js'
-import { isRequestErrorCode, RequestError } from '../errors.js'
-import { OptimisticStream } from '../patches/optimistic-stream.js'
-import { slackOf } from '../peers/delay.js'
-import { Deadline } from '../wire/deadline.js'
-import { printable } from '../wire/decode.js'
-import { FRAME_END, FRAME_ERROR, FRAME_MESSAGE, type Frame, type FrameReader, finishStream } from '../wire/frames.js'
-import { MAX_STREAMS, MAX_WORDS, protocolId, type RequestParts, sendFrame } from './shared.js'
+import { Failure } from '../../base/codec/pb/network.ts'
+import type { PublicKey } from '../../base/model/index.ts'
+import { isRequestErrorCode, RequestError } from '../errors.ts'
+import { OptimisticStream } from '../patches/optimistic-stream.ts'
+import { slackOf } from '../peers/delay.ts'
+import { Deadline } from '../wire/deadline.ts'
+import { printable } from '../wire/decode.ts'
+import { FRAME_END, FRAME_ERROR, FRAME_MESSAGE, type Frame, type FrameReader, finishStream } from '../wire/frames.ts'
+import { MAX_STREAMS, MAX_WORDS, protocolId, type RequestParts, sendFrame } from './shared.ts'
 
 export interface RequestOptions {
   version?: number

@@ -4,15 +4,15 @@
  */
 
 import type { Stream } from '@libp2p/interface'
-import type { PublicKey } from '../../base/model/index.js'
-import { startWorkTimer } from '../../base/util/rates/work-timer.js'
-import type { Context } from '../context.js'
-import type { Endpoint } from '../endpoint.js'
-import type { TimeSharing } from '../fairness/time-sharing.js'
-import { slackOf } from '../peers/delay.js'
-import type { Peers } from '../peers/peers.js'
-import { Deadline } from '../wire/deadline.js'
-import { writeFrame } from '../wire/frames.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { startWorkTimer } from '../../base/util/rates/work-timer.ts'
+import type { Context } from '../context.ts'
+import type { Endpoint } from '../endpoint.ts'
+import type { TimeSharing } from '../fairness/time-sharing.ts'
+import { slackOf } from '../peers/delay.ts'
+import type { Peers } from '../peers/peers.ts'
+import { Deadline } from '../wire/deadline.ts'
+import { writeFrame } from '../wire/frames.ts'
 
 /** libp2p's limit for each protocol and connection. Our own limit is lower, and answers with a reason. */
 export const MAX_STREAMS = 256

@@ -4,9 +4,9 @@
  */
 
 import { setMaxListeners } from 'node:events'
-import { combineFailures } from '../../base/net/proxy-tunnel.js'
-import { activeNow } from '../../base/util/active-clock.js'
-import { TimeCredit } from '../../base/util/rates/pace.js'
+import { combineFailures } from '../../base/net/proxy-tunnel.ts'
+import { activeNow } from '../../base/util/active-clock.ts'
+import { TimeCredit } from '../../base/util/rates/pace.ts'
 
 /** A transfer's earlier bytes pay for a pause of three timeouts, and at most for this. */
 const CREDIT_MAX_MS = 60_000

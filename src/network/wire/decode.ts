@@ -1,8 +1,8 @@
 /** Helpers for decoding what peers say about themselves, and for making their text safe to log and display. */
 
-import { toCodecError } from '../../base/codec/canonical.js'
-import type { MessageType } from '../../base/codec/protobuf/message-type.js'
-import type { Limits } from '../../base/codec/protobuf/schema.js'
+import { toCodecError } from '../../base/codec/canonical.ts'
+import type { MessageType } from '../../base/codec/protobuf/message-type.ts'
+import type { Limits } from '../../base/codec/protobuf/schema.ts'
 
 /**
  * Decodes a peer's description of itself. Fields of a later version are skipped, so that two versions can tell each

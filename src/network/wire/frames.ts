@@ -8,9 +8,9 @@
 import { once } from 'node:events'
 import type { Stream, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface'
 import { Uint8ArrayList } from 'uint8arraylist'
-import { RequestError } from '../errors.js'
-import { encodeVarint } from './chunks.js'
-import { type Deadline, withDeadline } from './deadline.js'
+import { RequestError } from '../errors.ts'
+import { encodeVarint } from './chunks.ts'
+import { type Deadline, withDeadline } from './deadline.ts'
 
 export const FRAME_MESSAGE = 0
 export const FRAME_END = 1

@@ -1,7 +1,7 @@
 import { createHash, createHmac, randomBytes } from 'node:crypto'
 import type { ICryptoInterface, KeyPair } from '@libp2p/noise'
-import type { Sodium } from '../../base/crypto/sodium.js'
-import { flatten } from './chunks.js'
+import type { Sodium } from '../../base/crypto/sodium.ts'
+import { flatten } from './chunks.ts'
 
 const KEY_BYTES = 32
 export const TAG_BYTES = 16

@@ -5,7 +5,7 @@
 
 import type { Connection, Stream, StreamHandler } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
-import type { PublicKey } from '../../base/model/index.js'
+import type { PublicKey } from '../../base/model/index.ts'
 
 export interface HelloGate {
   /** Waits for hello and returns the peer's key, or null if the connection was refused or closed. */

@@ -1,5 +1,5 @@
-import { abbreviate } from '../../base/util/format.js'
-import type { PeerRow } from './types.js'
+import { abbreviate } from '../../base/util/format.ts'
+import type { PeerRow } from './types.ts'
 
 type Names = Record<string, string>
 

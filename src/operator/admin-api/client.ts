@@ -8,16 +8,16 @@ import { readFile } from 'node:fs/promises'
 import { type IncomingMessage, request } from 'node:http'
 import { resolve } from 'node:path'
 import { addAbortSignal } from 'node:stream'
-import { holdsLock, readNodePid } from '../../base/system/directory-lock.js'
-import { asOwnerOf, closedError } from '../../base/system/directory-owner.js'
-import type { Send } from '../../base/util/send.js'
-import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
-import { AdminError, type AdminErrorCode } from './errors.js'
-import { type QueryReader, type QueryRequest, readQueryAnswer } from './query.js'
-import type { AdminPosts } from './requests.js'
-import type { AdminAnswers } from './routes.js'
-import { adminSocketPath, shortSocketPath } from './socket-path.js'
-import type { NodeStatus } from './types.js'
+import { holdsLock, readNodePid } from '../../base/system/directory-lock.ts'
+import { asOwnerOf, closedError } from '../../base/system/directory-owner.ts'
+import type { Send } from '../../base/util/send.ts'
+import { errorCodeOf, messageOf } from '../../base/util/thrown.ts'
+import { AdminError, type AdminErrorCode } from './errors.ts'
+import { type QueryReader, type QueryRequest, readQueryAnswer } from './query.ts'
+import type { AdminPosts } from './requests.ts'
+import type { AdminAnswers } from './routes.ts'
+import { adminSocketPath, shortSocketPath } from './socket-path.ts'
+import type { NodeStatus } from './types.ts'
 
 /** This limit is far above the size of any real answer. */
 const MAX_ANSWER_BYTES = 32 * 1024 * 1024
@@ -168,7 +168,7 @@ export async function adminStreamFile<P extends '/v1/backup' | '/v1/export'>(
   send: Send,
   options: CallOptions
 ): Promise<AdminPosts[P]['answer']> {
-  const { receiveFile } = await import('./file-stream.js')
+  const { receiveFile } = await import('./file-stream.ts')
   const receive = async (signal: AbortSignal) =>
     receiveFile(await openStream(dir, `${path}/stream`, body, signal), send)
   return (await inTime('finish', options, receive)) as AdminPosts[P]['answer']

@@ -3,7 +3,7 @@
  * here, so that the commands and the console cannot disagree.
  */
 
-import { formatCount } from '../../base/util/format.js'
+import { formatCount } from '../../base/util/format.ts'
 
 /** The jobs of a node that a condition can break. */
 export const DUTIES = ['requests', 'reads', 'votes', 'backups', 'webhooks'] as const

@@ -1,5 +1,5 @@
-import { DirectoryError } from '../../base/system/directory-error.js'
-import { CodedError } from '../../base/util/coded-error.js'
+import { DirectoryError } from '../../base/system/directory-error.ts'
+import { CodedError } from '../../base/util/coded-error.ts'
 
 export type AdminErrorCode =
   /** No node runs on the directory. */

@@ -1,5 +1,5 @@
 /** Words the last execution for `status` and `doctor`. A run that went well here is `ok` only if no ledger has rejected it. */
-import type { Agreement, ExecutionStatus } from './types.js'
+import type { Agreement, ExecutionStatus } from './types.ts'
 
 const REJECTED: Record<Exclude<Agreement, 'agreed'>, string> = {
   void: 'void: the nodes did not agree on a result',

@@ -4,11 +4,11 @@
  */
 import { PassThrough } from 'node:stream'
 import * as v from 'valibot'
-import { tryParseJson } from '../../base/util/json.js'
-import { type Send, sendTo } from '../../base/util/send.js'
-import { messageOf } from '../../base/util/thrown.js'
-import { AdminError } from './errors.js'
-import { QueryError, splitLines } from './query.js'
+import { tryParseJson } from '../../base/util/json.ts'
+import { type Send, sendTo } from '../../base/util/send.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import { AdminError } from './errors.ts'
+import { QueryError, splitLines } from './query.ts'
 
 const PIECE_BYTES = 256 * 1024
 const LINE = v.variant('kind', [

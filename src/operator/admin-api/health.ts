@@ -1,7 +1,7 @@
 /** The liveness and readiness probes, /healthz and /readyz, for supervisors and load balancers. */
 
-import { AdminError } from './errors.js'
-import type { AdminSource, NodeStatus } from './types.js'
+import { AdminError } from './errors.ts'
+import type { AdminSource, NodeStatus } from './types.ts'
 
 export interface Health {
   status: 'alive' | 'ready'

@@ -1,6 +1,6 @@
 /** The JSON types of the admin API's routes for integrations. */
-import type { PublicKey } from '../../base/model/index.js'
-import type { SharingStatus, WebhookAttempt, WebhookStatus } from '../../base/model/webhook.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import type { SharingStatus, WebhookAttempt, WebhookStatus } from '../../base/model/webhook.ts'
 
 /** An integration without its secrets. */
 export interface IntegrationRow {

@@ -3,7 +3,7 @@
  * a quorum of approvals. The field `wish` holds an approval.
  */
 
-import type { ConsensusConfig, Hash, PendingChange, PublicKey } from '../../base/model/index.js'
+import type { ConsensusConfig, Hash, PendingChange, PublicKey } from '../../base/model/index.ts'
 
 export interface PendingChangeView extends PendingChange {
   /** The validators that are no supporters, ascending. */

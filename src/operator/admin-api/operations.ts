@@ -3,12 +3,12 @@
  * them.
  */
 
-import type { StateDifference } from '../../base/model/differences.js'
-import type { ConfigApproval, Hash, PublicKey } from '../../base/model/index.js'
-import type { Send } from '../../base/util/send.js'
-import type { PendingChangeView } from './membership.js'
-import type { RolloutOperations } from './rollout.js'
-import type { VotesOutcome } from './votes.js'
+import type { StateDifference } from '../../base/model/differences.ts'
+import type { ConfigApproval, Hash, PublicKey } from '../../base/model/index.ts'
+import type { Send } from '../../base/util/send.ts'
+import type { PendingChangeView } from './membership.ts'
+import type { RolloutOperations } from './rollout.ts'
+import type { VotesOutcome } from './votes.ts'
 
 export interface ApprovalRequest {
   wish: ConfigApproval

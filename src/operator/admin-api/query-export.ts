@@ -3,8 +3,8 @@
  * and the file will be opened in a spreadsheet or printed in a terminal, neither of which may act on that text.
  * JSON keeps every value exactly. CSV has no escapes of its own, so it alters the text that would be dangerous.
  */
-import { printableJson } from '../../base/util/printable-json.js'
-import type { Cell, QueryReader } from './query.js'
+import { printableJson } from '../../base/util/printable-json.ts'
+import type { Cell, QueryReader } from './query.ts'
 
 export type ExportFormat = 'csv' | 'json' | 'jsonl'
 

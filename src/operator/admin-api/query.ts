@@ -7,7 +7,7 @@
  * An answer without its end is incomplete. An error can take the place of any line, and can follow half of a row.
  */
 
-import { orElse } from '../../base/util/thrown.js'
+import { orElse } from '../../base/util/thrown.ts'
 
 export const QUERY_LISTS = ['tables', 'keys', 'files', 'paths', 'jobs'] as const
 export const QUERY_SECONDS = { usual: 30, most: 600 }

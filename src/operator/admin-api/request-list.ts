@@ -1,5 +1,5 @@
 /** The types of the list of users' requests, which `hp-p2p requests` and the console show. The page imports this file. */
-import type { PublicKey } from '../../base/model/index.js'
+import type { PublicKey } from '../../base/model/index.ts'
 
 export const REQUESTS_LISTED = { usual: 50, more: 100, most: 5000 }
 

@@ -4,16 +4,16 @@
  */
 
 import * as v from 'valibot'
-import { CONFIG_NUMBERS } from '../../base/codec/approvals.js'
-import { LIMITS } from '../../base/codec/limits.js'
-import type { ConfigNumber } from '../../base/model/index.js'
-import { AdminError } from './errors.js'
-import { streamFile } from './file-stream.js'
-import type { EditRequest, IntegrationRequest } from './integrations.js'
-import type { ApprovalRequest } from './operations.js'
-import { QUERY_LISTS, QUERY_SECONDS } from './query.js'
-import { REQUESTS_LISTED } from './request-list.js'
-import { type AdminSource, MAX_LEDGERS } from './types.js'
+import { CONFIG_NUMBERS } from '../../base/codec/approvals.ts'
+import { LIMITS } from '../../base/codec/limits.ts'
+import type { ConfigNumber } from '../../base/model/index.ts'
+import { AdminError } from './errors.ts'
+import { streamFile } from './file-stream.ts'
+import type { EditRequest, IntegrationRequest } from './integrations.ts'
+import type { ApprovalRequest } from './operations.ts'
+import { QUERY_LISTS, QUERY_SECONDS } from './query.ts'
+import { REQUESTS_LISTED } from './request-list.ts'
+import { type AdminSource, MAX_LEDGERS } from './types.ts'
 
 /** The most pings that one request may ask for. */
 export const MAX_PINGS = 100

@@ -1,9 +1,9 @@
 /** Puts the verdict on the network into words. `status`, `doctor`, `stop` and the console's page share them. */
 
-import type { PublicKey } from '../../base/model/index.js'
-import { formatCount, listSome } from '../../base/util/format.js'
-import type { PublicCondition } from './conditions.js'
-import type { NodeStatus, Resilience } from './types.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { formatCount, listSome } from '../../base/util/format.ts'
+import type { PublicCondition } from './conditions.ts'
+import type { NodeStatus, Resilience } from './types.ts'
 
 const NAMED_MAX = 3
 

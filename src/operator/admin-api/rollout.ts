@@ -3,8 +3,8 @@
  * a closed network.
  */
 
-import type { Hash, PublicKey } from '../../base/model/index.js'
-import type { Deployment, InvitationRequest, UndoneDeploy } from '../../governance/types.js'
+import type { Hash, PublicKey } from '../../base/model/index.ts'
+import type { Deployment, InvitationRequest, UndoneDeploy } from '../../governance/types.ts'
 
 export type { Deployment, InvitationRequest, UndoneDeploy }
 

@@ -3,10 +3,10 @@
  * dispatches a request. requests.ts has the POST routes.
  */
 
-import { AdminError } from './errors.js'
-import { answerProbe, type Health, isProbe } from './health.js'
-import { isOperation, MAX_SEQ } from './requests.js'
-import { type AdminSource, DEFAULT_LEDGERS, type LedgerRef, MAX_LEDGERS, type VerifyProgress } from './types.js'
+import { AdminError } from './errors.ts'
+import { answerProbe, type Health, isProbe } from './health.ts'
+import { isOperation, MAX_SEQ } from './requests.ts'
+import { type AdminSource, DEFAULT_LEDGERS, type LedgerRef, MAX_LEDGERS, type VerifyProgress } from './types.ts'
 
 function readCount(text: string | null, name: string, min: number, max: number, fallback: number): number {
   if (text === null) return fallback

@@ -7,8 +7,8 @@ import { constants } from 'node:fs'
 import { open, symlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
-import { isReachable, removeAll } from '../../base/util/files.js'
-import { makeUniqueDir } from '../../base/util/unique-dir.js'
+import { isReachable, removeAll } from '../../base/util/files.ts'
+import { makeUniqueDir } from '../../base/util/unique-dir.ts'
 
 /** sun_path holds 108 bytes on Linux and 104 on macOS, the zero byte included. */
 const MAX_SOCKET_PATH_BYTES = 100

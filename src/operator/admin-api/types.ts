@@ -3,20 +3,20 @@
  * are ms since the epoch, and sizes are bytes.
  */
 
-import type { Agreement, DifferenceStatus } from '../../base/model/differences.js'
-import type { VerifyResult } from '../../base/model/history.js'
-import type { Hash, LastExecution, PublicKey } from '../../base/model/index.js'
-import type { LagStatus } from '../../base/model/lag.js'
-import type { PeerFacts } from '../../base/model/peer.js'
-import type { SkippedEvent, WebhookStatus } from '../../base/model/webhook.js'
-import type { ContentView, LedgerSummary, LedgerView } from '../../storage/ledger/views.js'
-import type { Condition, Severity } from './conditions.js'
-import type { IntegrationOperations } from './integrations.js'
-import type { ConfigView, PendingChangeView, UnlView } from './membership.js'
-import type { AdminOperations, BackupStatus, StateRootView } from './operations.js'
-import type { QueryRequest } from './query.js'
-import type { RequestSearch, RequestsFound } from './request-list.js'
-import type { UndoneDeploy } from './rollout.js'
+import type { Agreement, DifferenceStatus } from '../../base/model/differences.ts'
+import type { VerifyResult } from '../../base/model/history.ts'
+import type { Hash, LastExecution, PublicKey } from '../../base/model/index.ts'
+import type { LagStatus } from '../../base/model/lag.ts'
+import type { PeerFacts } from '../../base/model/peer.ts'
+import type { SkippedEvent, WebhookStatus } from '../../base/model/webhook.ts'
+import type { ContentView, LedgerSummary, LedgerView } from '../../storage/ledger/views.ts'
+import type { Condition, Severity } from './conditions.ts'
+import type { IntegrationOperations } from './integrations.ts'
+import type { ConfigView, PendingChangeView, UnlView } from './membership.ts'
+import type { AdminOperations, BackupStatus, StateRootView } from './operations.ts'
+import type { QueryRequest } from './query.ts'
+import type { RequestSearch, RequestsFound } from './request-list.ts'
+import type { UndoneDeploy } from './rollout.ts'
 
 export type { Agreement, DifferenceStatus }
 

@@ -4,9 +4,9 @@ import {
   WEBHOOK_LAG_MS,
   type WebhookAttempt,
   type WebhookStatus
-} from '../../base/model/webhook.js'
-import { describeSpan } from '../../base/util/duration.js'
-import { shellWord } from '../../base/util/shell-word.js'
+} from '../../base/model/webhook.ts'
+import { describeSpan } from '../../base/util/duration.ts'
+import { shellWord } from '../../base/util/shell-word.ts'
 
 const formatTime = (ms: number): string => new Date(ms).toISOString().replace(/\.\d+/, '')
 

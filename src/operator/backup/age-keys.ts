@@ -2,10 +2,10 @@
  * Reads the keys of age (https://age-encryption.org/v1) as `age-keygen` prints them: a recipient is a public key, and an
  * identity a secret one. No message quotes what it refuses, because that may be a secret.
  */
-import { ArchiveError } from './errors.js'
+import { ArchiveError } from './errors.ts'
 
 /** It takes a while to load, and most nodes never encrypt. */
-export const loadAge = () => import('./age.js')
+export const loadAge = () => import('./age.ts')
 
 /** All recipients must fit into one request to a running node. That is 190 of the usual kind, or 6 post-quantum ones. */
 const RECIPIENTS_LENGTH_MAX = 12_000

@@ -1,14 +1,14 @@
 /** A backup as an operator orders it, of a running or a stopped node. */
 import { resolve } from 'node:path'
-import { contractPaths, isScratchPath, loadConfig, removeAbandonedScratch } from '../../config/index.js'
-import type { BackupRequest, BackupResult } from '../admin-api/index.js'
-import type { ArchiveTarget } from './archive.js'
-import { toArchiveError } from './errors.js'
-import { requireMounted } from './mounts.js'
-import { checkBackupFolder } from './place.js'
-import { readBackupStatus, recordBackup } from './record.js'
-import { rotateBackups } from './rotation.js'
-import { type BackupOptions, type BackupParts, writeBackup } from './write-backup.js'
+import { contractPaths, isScratchPath, loadConfig, removeAbandonedScratch } from '../../config/index.ts'
+import type { BackupRequest, BackupResult } from '../admin-api/index.ts'
+import type { ArchiveTarget } from './archive.ts'
+import { toArchiveError } from './errors.ts'
+import { requireMounted } from './mounts.ts'
+import { checkBackupFolder } from './place.ts'
+import { readBackupStatus, recordBackup } from './record.ts'
+import { rotateBackups } from './rotation.ts'
+import { type BackupOptions, type BackupParts, writeBackup } from './write-backup.ts'
 
 export type BackupOrder = BackupOptions & Omit<BackupRequest, 'path'>
 

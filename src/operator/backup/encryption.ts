@@ -4,8 +4,8 @@
  * A node has only the public keys, and so cannot look into its own backups. Their header therefore begins with a stanza
  * that says what the file is. Every reader of age skips a stanza of a type that it does not know.
  */
-import { loadAge, parseRecipient } from './age-keys.js'
-import { ArchiveError } from './errors.js'
+import { loadAge, parseRecipient } from './age-keys.ts'
+import { ArchiveError } from './errors.ts'
 
 const BEGIN = 'age-encryption.org/v1\n'
 const ARMOR_BEGIN = /^\s*-----BEGIN AGE ENCRYPTED FILE-----\r?\n/

@@ -5,11 +5,11 @@
  */
 import { closeSync, mkdirSync, openSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { errorCodeOf, orElse } from '../../base/util/thrown.js'
-import { checkLinkTarget, checkName, PATH_BYTES_MAX } from '../../storage/state/index.js'
-import type { ArchiveReader, ArchiveWriter } from './archive.js'
-import { ArchiveError, toArchiveError } from './errors.js'
-import type { FrameQueue } from './ledger-frames.js'
+import { errorCodeOf, orElse } from '../../base/util/thrown.ts'
+import { checkLinkTarget, checkName, PATH_BYTES_MAX } from '../../storage/state/index.ts'
+import type { ArchiveReader, ArchiveWriter } from './archive.ts'
+import { ArchiveError, toArchiveError } from './errors.ts'
+import type { FrameQueue } from './ledger-frames.ts'
 
 /**
  * The frames that a backup adds to the chain's frames: the manifest, directory entries with their content, and small

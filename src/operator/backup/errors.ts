@@ -1,6 +1,6 @@
-import { CodedError } from '../../base/util/coded-error.js'
-import { errorCodeOf, isDiskFull, messageOf } from '../../base/util/thrown.js'
-import { explainNoRoom } from '../../storage/state/index.js'
+import { CodedError } from '../../base/util/coded-error.ts'
+import { errorCodeOf, isDiskFull, messageOf } from '../../base/util/thrown.ts'
+import { explainNoRoom } from '../../storage/state/index.ts'
 
 /**
  * `io`: a disk operation failed. `exists`: the target path is taken. `no-archive`: the file is of another kind.

@@ -11,9 +11,9 @@
  */
 
 import { dirname, join } from 'node:path'
-import { CodecError, decodeOutputList, outputsRootOf } from '../../base/codec/index.js'
-import type { History } from '../../base/model/history.js'
-import { requireSpare } from '../../base/system/disk-reserve.js'
+import { CodecError, decodeOutputList, outputsRootOf } from '../../base/codec/index.ts'
+import type { History } from '../../base/model/history.ts'
+import { requireSpare } from '../../base/system/disk-reserve.ts'
 import {
   covers,
   describeRanges,
@@ -22,12 +22,12 @@ import {
   outputsAgreedBy,
   proveRun,
   subtractRanges
-} from '../../storage/ledger/index.js'
-import type { Frame } from './archive.js'
-import { ArchiveError } from './errors.js'
-import type { LedgerProgress } from './ledger-frames.js'
-import { NO_BYTES, type NumberedRun, readRuns } from './ledger-runs.js'
-import { RunStack } from './run-stack.js'
+} from '../../storage/ledger/index.ts'
+import type { Frame } from './archive.ts'
+import { ArchiveError } from './errors.ts'
+import type { LedgerProgress } from './ledger-frames.ts'
+import { NO_BYTES, type NumberedRun, readRuns } from './ledger-runs.ts'
+import { RunStack } from './run-stack.ts'
 
 export interface ImportOptions extends LedgerProgress {
   /** Older ledgers than this covers are left out. Default 'full'. */

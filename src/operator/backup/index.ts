@@ -1,9 +1,9 @@
 /** Writes and reads exports of ledgers and backups of whole nodes. protocols/backup.md specifies the format. */
 
-export { backUp } from './back-up.js'
-export { backupDirectory, exportDirectory, importDirectory } from './directory.js'
-export { ArchiveError } from './errors.js'
-export { exportLedgers, importLedgers, verifyExport } from './ledger-file.js'
-export { readBackupStatus, recordBackup } from './record.js'
-export { type RestoreReport, restoreBackup } from './restore.js'
-export { type BackupParts, writeBackup } from './write-backup.js'
+export { backUp } from './back-up.ts'
+export { backupDirectory, exportDirectory, importDirectory } from './directory.ts'
+export { ArchiveError } from './errors.ts'
+export { exportLedgers, importLedgers, verifyExport } from './ledger-file.ts'
+export { readBackupStatus, recordBackup } from './record.ts'
+export { type RestoreReport, restoreBackup } from './restore.ts'
+export { type BackupParts, writeBackup } from './write-backup.ts'

@@ -4,7 +4,7 @@
  * Then come the last ledger's hash and number after `_end`, the outline of the original program after `_bin`, and the
  * hashes of secrets.ts: those of the recipients after `_for`, and the others after `_has`. Release 0.12 ignores all that.
  */
-import type { KeptRange } from '../../storage/ledger/index.js'
+import type { KeptRange } from '../../storage/ledger/index.ts'
 
 /** The label, and whether the keys follow, are within so many bytes. */
 export const HEAD_BYTES = 1024

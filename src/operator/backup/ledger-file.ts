@@ -4,9 +4,9 @@
  * ledger-frames.ts encodes and verifies them.
  */
 
-import { genesisLedger, networkIdOf } from '../../base/codec/index.js'
-import type { Genesis, Hash, LedgerHeader } from '../../base/model/index.js'
-import { withOpen } from '../../base/util/files.js'
+import { genesisLedger, networkIdOf } from '../../base/codec/index.ts'
+import type { Genesis, Hash, LedgerHeader } from '../../base/model/index.ts'
+import { withOpen } from '../../base/util/files.ts'
 import {
   type AcceptedRecoveries,
   describeRanges,
@@ -14,8 +14,8 @@ import {
   type LedgerStore,
   orNull,
   type SharedLedgers
-} from '../../storage/ledger/index.js'
-import type { ExportRequest, ExportView } from '../admin-api/operations.js'
+} from '../../storage/ledger/index.ts'
+import type { ExportRequest, ExportView } from '../admin-api/operations.ts'
 import {
   ArchiveReader,
   type ArchiveSource,
@@ -23,9 +23,9 @@ import {
   type ArchiveWriter,
   nameOf,
   writeArchive
-} from './archive.js'
-import { ArchiveError } from './errors.js'
-import { type Imported, type ImportOptions, importOlder } from './import-older.js'
+} from './archive.ts'
+import { ArchiveError } from './errors.ts'
+import { type Imported, type ImportOptions, importOlder } from './import-older.ts'
 import {
   FrameQueue,
   LedgerFrames,
@@ -33,7 +33,7 @@ import {
   ledgerFrameBytes,
   type ReadLedger,
   writeLedgerFrames
-} from './ledger-frames.js'
+} from './ledger-frames.ts'
 
 export interface ExportOptions extends LedgerProgress, Omit<ExportRequest, 'path'> {
   /** The file leaves this node's reserve free. */

@@ -19,10 +19,10 @@ import {
   outputsRootOf,
   type ParsedRecord,
   parseLedgerRecord
-} from '../../base/codec/index.js'
-import type { Verify } from '../../base/crypto/keys.js'
-import type { Certificate, ConsensusConfig, Genesis, Ledger, LedgerHeader, UserOutput } from '../../base/model/index.js'
-import type { ClosedLedger } from '../../storage/ledger/index.js'
+} from '../../base/codec/index.ts'
+import type { Verify } from '../../base/crypto/keys.ts'
+import type { Certificate, ConsensusConfig, Genesis, Ledger, LedgerHeader, UserOutput } from '../../base/model/index.ts'
+import type { ClosedLedger } from '../../storage/ledger/index.ts'
 import {
   type AcceptedRecoveries,
   ConfigDates,
@@ -39,9 +39,9 @@ import {
   TrustChain,
   verifyAhead,
   verifyChain
-} from '../../storage/ledger/index.js'
-import type { ArchiveReader, ArchiveWriter, Frame } from './archive.js'
-import { ArchiveError } from './errors.js'
+} from '../../storage/ledger/index.ts'
+import type { ArchiveReader, ArchiveWriter, Frame } from './archive.ts'
+import { ArchiveError } from './errors.ts'
 
 /**
  * The frames of a chain. The genesis comes first. If early ledgers are left out, link records follow for the base (the

@@ -5,11 +5,11 @@
  * ascending order. A ledger's outputs come only after the next ledger, which proves them.
  */
 
-import { CodecError, decodeGenesis, networkIdOf } from '../../base/codec/index.js'
-import type { HistoryRun } from '../../base/codec/pb/sync.js'
-import { decodeLinkRecord, type KeptRange, RUN } from '../../storage/ledger/index.js'
-import type { Frame } from './archive.js'
-import { LEDGER_FRAMES } from './ledger-frames.js'
+import { CodecError, decodeGenesis, networkIdOf } from '../../base/codec/index.ts'
+import type { HistoryRun } from '../../base/codec/pb/sync.ts'
+import { decodeLinkRecord, type KeptRange, RUN } from '../../storage/ledger/index.ts'
+import type { Frame } from './archive.ts'
+import { LEDGER_FRAMES } from './ledger-frames.ts'
 
 export const NO_BYTES = new Uint8Array()
 

@@ -1,7 +1,7 @@
 /** The small values of the ledger store that a backup carries: approvals, guests, and the progress of webhooks. */
-import type { PublicKey } from '../../base/model/index.js'
-import { prefixOf } from '../../base/model/network-id.js'
-import { WEBHOOKS_META } from '../../base/model/webhook.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { prefixOf } from '../../base/model/network-id.ts'
+import { WEBHOOKS_META } from '../../base/model/webhook.ts'
 
 /** A restore only lists these. The operator may have withdrawn any of them since the backup. */
 export const APPROVALS_META = 'wishes'

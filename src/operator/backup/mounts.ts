@@ -6,12 +6,12 @@
 import { readFile, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import * as v from 'valibot'
-import { replaceFile } from '../../base/util/durable-file.js'
-import { ifThere } from '../../base/util/files.js'
-import { isWithin } from '../../base/util/is-within.js'
-import { contractPaths } from '../../config/index.js'
-import { ArchiveError } from './errors.js'
-import { resolveLinks } from './place.js'
+import { replaceFile } from '../../base/util/durable-file.ts'
+import { ifThere } from '../../base/util/files.ts'
+import { isWithin } from '../../base/util/is-within.ts'
+import { contractPaths } from '../../config/index.ts'
+import { ArchiveError } from './errors.ts'
+import { resolveLinks } from './place.ts'
 
 const FSTAB = '/etc/fstab'
 /** Disks are mounted below these by custom. */

@@ -14,7 +14,7 @@
  * the file's SHA-256 begins, and whether it holds the node's key.
  */
 import { createHash } from 'node:crypto'
-import type { PublicKey } from '../../base/model/index.js'
+import type { PublicKey } from '../../base/model/index.ts'
 
 const TIME = '\\d{8}T\\d{6}Z'
 const FROM = '(-from-\\d+)?'

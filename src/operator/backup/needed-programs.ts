@@ -1,11 +1,11 @@
 /** A state is of use only with the program that its ledgers name, so a backup and a restore both look for that. */
 
 import { basename, join, relative } from 'node:path'
-import type { Hash } from '../../base/model/index.js'
-import { isReachable, listIfThere } from '../../base/util/files.js'
-import { findOriginalRoot, type NodeConfig } from '../../config/index.js'
-import type { SharedLedgers } from '../../storage/ledger/index.js'
-import { ArchiveError } from './errors.js'
+import type { Hash } from '../../base/model/index.ts'
+import { isReachable, listIfThere } from '../../base/util/files.ts'
+import { findOriginalRoot, type NodeConfig } from '../../config/index.ts'
+import type { SharedLedgers } from '../../storage/ledger/index.ts'
+import { ArchiveError } from './errors.ts'
 
 export interface ProgramCheck {
   /** Compares a deployed program of a node directory with its hash. Without it, programs are not checked. */

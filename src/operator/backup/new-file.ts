@@ -2,13 +2,13 @@
 import { randomBytes } from 'node:crypto'
 import { open, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { ReserveError, spareBytes } from '../../base/system/disk-reserve.js'
-import { replaceDrafts } from '../../base/system/drafts.js'
-import { syncDir } from '../../base/util/durable-file.js'
-import { exists } from '../../base/util/files.js'
-import type { Send } from '../../base/util/send.js'
-import { errorCodeOf } from '../../base/util/thrown.js'
-import { ArchiveError, toArchiveError } from './errors.js'
+import { ReserveError, spareBytes } from '../../base/system/disk-reserve.ts'
+import { replaceDrafts } from '../../base/system/drafts.ts'
+import { syncDir } from '../../base/util/durable-file.ts'
+import { exists } from '../../base/util/files.ts'
+import type { Send } from '../../base/util/send.ts'
+import { errorCodeOf } from '../../base/util/thrown.ts'
+import { ArchiveError, toArchiveError } from './errors.ts'
 
 interface NewFileOptions {
   /** The disks of this node keep their reserve. */

@@ -4,10 +4,10 @@
  */
 import { lstat, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { blake3Hex } from '../../base/crypto/index.js'
-import { ifThere } from '../../base/util/files.js'
-import { findOriginalRoot } from '../../config/index.js'
-import { toArchiveError } from './errors.js'
+import { blake3Hex } from '../../base/crypto/index.ts'
+import { ifThere } from '../../base/util/files.ts'
+import { findOriginalRoot } from '../../config/index.ts'
+import { toArchiveError } from './errors.ts'
 
 const DIGEST_LENGTH = 12
 

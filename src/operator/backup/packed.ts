@@ -7,8 +7,8 @@
  */
 import { execFile } from 'node:child_process'
 import type { FileHandle } from 'node:fs/promises'
-import { readRange } from '../../base/util/files.js'
-import { beginsLikeArchive } from './archive.js'
+import { readRange } from '../../base/util/files.ts'
+import { beginsLikeArchive } from './archive.ts'
 
 const PACKED_NAME = /\.hpb(\.(gz|xz|lzma|lz|lz4|lzo|zstd?|bz2|br|zip|7z|tar|tgz|age|gpg|pgp|asc|enc|aes))+$/i
 /** Commands by the first bytes of their formats. Node.js cannot unpack these, but a machine that has packed one can. */

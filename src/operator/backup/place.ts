@@ -1,9 +1,9 @@
 /** Judges the folder for a backup that holds the node's secret key, by who else can read there. */
 import { realpath } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
-import { isWithin } from '../../base/util/is-within.js'
-import { contractPaths } from '../../config/index.js'
-import { ArchiveError } from './errors.js'
+import { isWithin } from '../../base/util/is-within.ts'
+import { contractPaths } from '../../config/index.ts'
+import { ArchiveError } from './errors.ts'
 
 /** Resolves the links in a path whose last names may not exist yet. */
 export async function resolveLinks(path: string): Promise<string> {

@@ -1,8 +1,8 @@
 /** Reaches another machine or a storage service through the program rclone. */
 import * as v from 'valibot'
-import { messageOf } from '../../base/util/thrown.js'
-import { ArchiveError } from './errors.js'
-import { CopyToolError, collect, streamTool } from './tool.js'
+import { messageOf } from '../../base/util/thrown.ts'
+import { ArchiveError } from './errors.ts'
+import { CopyToolError, collect, streamTool } from './tool.ts'
 
 /** A folder elsewhere. Each call throws ArchiveError 'not-copied' if it fails. */
 export type Destination = ReturnType<typeof openDestination>

@@ -6,12 +6,12 @@ import { readFileSync, statSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { basename } from 'node:path'
 import * as v from 'valibot'
-import { replaceFile } from '../../base/util/durable-file.js'
-import { isAbsence } from '../../base/util/files.js'
-import { messageOf, orElse } from '../../base/util/thrown.js'
-import { contractPaths } from '../../config/index.js'
-import type { BackupResult, BackupStatus } from '../admin-api/index.js'
-import { ArchiveError } from './errors.js'
+import { replaceFile } from '../../base/util/durable-file.ts'
+import { isAbsence } from '../../base/util/files.ts'
+import { messageOf, orElse } from '../../base/util/thrown.ts'
+import { contractPaths } from '../../config/index.ts'
+import type { BackupResult, BackupStatus } from '../admin-api/index.ts'
+import { ArchiveError } from './errors.ts'
 
 /** A backup holds no more private files, folders and links, because it lists them in memory. */
 export const PRIVATE_ENTRIES_MAX = 200_000

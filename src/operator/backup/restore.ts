@@ -10,14 +10,14 @@ import { randomBytes } from 'node:crypto'
 import { lstat, mkdir, readdir, realpath, rename, stat } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import * as v from 'valibot'
-import { CodecError, decodeApprovals, hasWork, networkIdOf } from '../../base/codec/index.js'
-import * as pb from '../../base/codec/pb/consensus.js'
-import type { ConfigApproval, Hash, LedgerHeader, PublicKey } from '../../base/model/index.js'
-import { RESTORED_MS_META } from '../../base/model/webhook.js'
-import { inDraftFolder } from '../../base/system/drafts.js'
-import { syncFolder, syncUpwards } from '../../base/util/durable-file.js'
-import { makeDirs, removeAll, statOrNull } from '../../base/util/files.js'
-import { errorCodeOf } from '../../base/util/thrown.js'
+import { CodecError, decodeApprovals, hasWork, networkIdOf } from '../../base/codec/index.ts'
+import * as pb from '../../base/codec/pb/consensus.ts'
+import type { ConfigApproval, Hash, LedgerHeader, PublicKey } from '../../base/model/index.ts'
+import { RESTORED_MS_META } from '../../base/model/webhook.ts'
+import { inDraftFolder } from '../../base/system/drafts.ts'
+import { syncFolder, syncUpwards } from '../../base/util/durable-file.ts'
+import { makeDirs, removeAll, statOrNull } from '../../base/util/files.ts'
+import { errorCodeOf } from '../../base/util/thrown.ts'
 import {
   ConfigError,
   contractPaths,
@@ -27,8 +27,8 @@ import {
   markNetwork,
   NODE_DIR_MODE,
   settleRestoredKey
-} from '../../config/index.js'
-import { withLedgerStore, withStateStore } from '../../engine/replication/stopped.js'
+} from '../../config/index.ts'
+import { withLedgerStore, withStateStore } from '../../engine/replication/stopped.ts'
 import {
   fullNetworkIdOf,
   type LedgerStore,
@@ -37,19 +37,19 @@ import {
   RESTORED_META,
   verifyChain,
   writeStored
-} from '../../storage/ledger/index.js'
-import { StateError } from '../../storage/state/index.js'
-import { describeAwaited } from '../admin-api/history-words.js'
-import { ArchiveReader, type ArchiveSource } from './archive.js'
-import { BACKUP_FRAMES, EntryWriter, JSON_BYTES_MAX, PIECE_BYTES_MAX, readEntry, readJson } from './entries.js'
-import { ArchiveError, toArchiveError } from './errors.js'
-import { importFrames } from './ledger-file.js'
-import { FrameQueue, LedgerFrames, type LedgerProgress, ledgerFrameBytes } from './ledger-frames.js'
-import { APPROVALS_META, isSavedMeta, OBSERVERS_MAX } from './metas.js'
-import { type ProgramCheck, requireProgram } from './needed-programs.js'
-import { restorePrivateFiles } from './private-files.js'
-import { requireRefetchable, skipLedgers } from './skip-ledgers.js'
-import type { Manifest } from './write-backup.js'
+} from '../../storage/ledger/index.ts'
+import { StateError } from '../../storage/state/index.ts'
+import { describeAwaited } from '../admin-api/history-words.ts'
+import { ArchiveReader, type ArchiveSource } from './archive.ts'
+import { BACKUP_FRAMES, EntryWriter, JSON_BYTES_MAX, PIECE_BYTES_MAX, readEntry, readJson } from './entries.ts'
+import { ArchiveError, toArchiveError } from './errors.ts'
+import { importFrames } from './ledger-file.ts'
+import { FrameQueue, LedgerFrames, type LedgerProgress, ledgerFrameBytes } from './ledger-frames.ts'
+import { APPROVALS_META, isSavedMeta, OBSERVERS_MAX } from './metas.ts'
+import { type ProgramCheck, requireProgram } from './needed-programs.ts'
+import { restorePrivateFiles } from './private-files.ts'
+import { requireRefetchable, skipLedgers } from './skip-ledgers.ts'
+import type { Manifest } from './write-backup.ts'
 
 const KEYLESS =
   'a backup without keys holds no private files and no integrations: copy them from the old directory before the first start'

@@ -11,10 +11,10 @@
  * A backup without a label cannot be compared, and always stays. So does one that ends outside the node's chain,
  * because no peer will bring its ledgers back, and labels cannot show whether two such backups are of one chain.
  */
-import { countLedgers, describeRanges, type KeptRange, subtractRanges } from '../../storage/ledger/index.js'
-import type { BackupResult } from '../admin-api/operations.js'
-import { formatLabel, parseHashes, parseLabel, parsePair } from './label.js'
-import { readMark } from './names.js'
+import { countLedgers, describeRanges, type KeptRange, subtractRanges } from '../../storage/ledger/index.ts'
+import type { BackupResult } from '../admin-api/operations.ts'
+import { formatLabel, parseHashes, parseLabel, parsePair } from './label.ts'
+import { readMark } from './names.ts'
 
 export type Contents = Pick<BackupResult, 'ledgers' | 'awaitedBefore' | 'lacksProgram' | 'originalProgram' | 'secrets'>
 

@@ -11,15 +11,15 @@ import { constants } from 'node:fs'
 import { type FileHandle, lstat, open, readdir, rename, rm } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import type { PublicKey } from '../../base/model/index.js'
-import { ReserveError, spareBytes } from '../../base/system/disk-reserve.js'
-import { syncDir, syncUpwards } from '../../base/util/durable-file.js'
-import { ifThere, makeDirs, readRange, withOpen } from '../../base/util/files.js'
-import { formatCount } from '../../base/util/format.js'
-import type { BackupResult } from '../admin-api/index.js'
-import { ArchiveReader } from './archive.js'
-import { ArchiveError, toArchiveError } from './errors.js'
-import { findLabel, HEAD_BYTES } from './label.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { ReserveError, spareBytes } from '../../base/system/disk-reserve.ts'
+import { syncDir, syncUpwards } from '../../base/util/durable-file.ts'
+import { ifThere, makeDirs, readRange, withOpen } from '../../base/util/files.ts'
+import { formatCount } from '../../base/util/format.ts'
+import type { BackupResult } from '../admin-api/index.ts'
+import { ArchiveReader } from './archive.ts'
+import { ArchiveError, toArchiveError } from './errors.ts'
+import { findLabel, HEAD_BYTES } from './label.ts'
 import {
   draftName,
   encryptedName,
@@ -31,8 +31,8 @@ import {
   newStem,
   readEncryptedName,
   sortByAge
-} from './names.js'
-import { askOnce, type Contents, describeSpared, findSpared, type Place, type Successor } from './retention.js'
+} from './names.ts'
+import { askOnce, type Contents, describeSpared, findSpared, type Place, type Successor } from './retention.ts'
 
 export interface Rotation extends Pick<Place, 'findLedger'> {
   folder: string

@@ -4,10 +4,10 @@
  */
 
 import { type FileHandle, open, rm } from 'node:fs/promises'
-import { HistoryRun } from '../../base/codec/pb/sync.js'
-import { readRange, withOpen } from '../../base/util/files.js'
-import type { KeptRange } from '../../storage/ledger/index.js'
-import type { NumberedRun } from './ledger-runs.js'
+import { HistoryRun } from '../../base/codec/pb/sync.ts'
+import { readRange, withOpen } from '../../base/util/files.ts'
+import type { KeptRange } from '../../storage/ledger/index.ts'
+import type { NumberedRun } from './ledger-runs.ts'
 
 export class RunStack {
   readonly #entries: (KeptRange & { bytes: number })[] = []

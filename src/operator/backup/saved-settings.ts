@@ -7,10 +7,10 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import type { KeyPair } from '../../base/crypto/index.js'
-import type { PublicKey } from '../../base/model/index.js'
-import { ConfigError, loadConfig, type NodeConfig, parseConfigText, readConfigText } from '../../config/index.js'
-import { adminRequest } from '../admin-api/index.js'
+import type { KeyPair } from '../../base/crypto/index.ts'
+import type { PublicKey } from '../../base/model/index.ts'
+import { ConfigError, loadConfig, type NodeConfig, parseConfigText, readConfigText } from '../../config/index.ts'
+import { adminRequest } from '../admin-api/index.ts'
 
 const FROM_MEMORY =
   'cfg/hp.cfg does not load, or has another key, so the backup has the settings with which the node started'

@@ -5,9 +5,9 @@
  */
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { blake3Hex } from '../../base/crypto/index.js'
-import { HASH_DIGITS, HASHES_MAX } from './label.js'
-import type { PrivateFiles } from './private-files.js'
+import { blake3Hex } from '../../base/crypto/index.ts'
+import { HASH_DIGITS, HASHES_MAX } from './label.ts'
+import type { PrivateFiles } from './private-files.ts'
 
 /** An integration's key counts by itself, because it moves between these files. */
 const INTEGRATIONS = /^cfg\/(integrations|removed-integration-\w+)\.json$/

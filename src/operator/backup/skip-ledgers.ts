@@ -1,13 +1,13 @@
 import * as v from 'valibot'
-import { parseCursor } from '../../base/codec/events/cursor.js'
-import { decodeRecordParts, encodeRecordParts } from '../../base/codec/index.js'
-import type { History } from '../../base/model/history.js'
-import { WEBHOOKS_META } from '../../base/model/webhook.js'
-import { spellOutAmbiguous } from '../../base/util/duration.js'
-import { covers, decodeLinkRecord, type LedgerStore } from '../../storage/ledger/index.js'
-import type { Frame } from './archive.js'
-import { ArchiveError } from './errors.js'
-import { type FrameQueue, LEDGER_FRAMES } from './ledger-frames.js'
+import { parseCursor } from '../../base/codec/events/cursor.ts'
+import { decodeRecordParts, encodeRecordParts } from '../../base/codec/index.ts'
+import type { History } from '../../base/model/history.ts'
+import { WEBHOOKS_META } from '../../base/model/webhook.ts'
+import { spellOutAmbiguous } from '../../base/util/duration.ts'
+import { covers, decodeLinkRecord, type LedgerStore } from '../../storage/ledger/index.ts'
+import type { Frame } from './archive.ts'
+import { ArchiveError } from './errors.ts'
+import { type FrameQueue, LEDGER_FRAMES } from './ledger-frames.ts'
 
 /**
  * Makes the next chain of `frames` look as if it had been pruned up to ledger `last`. Nothing is verified here: its

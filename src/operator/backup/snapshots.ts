@@ -9,14 +9,14 @@
 import { createReadStream } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { basename } from 'node:path'
-import { messageOf } from '../../base/util/thrown.js'
-import type { BackupResult } from '../admin-api/index.js'
-import { type CopiedBackup, type CopyOrder, type CopySteps, recordCopy, withNewBackup } from './copies.js'
-import { readEncryptedName, sha256Of, sortByAge } from './names.js'
-import { type CopyRecord, recordRoom } from './record.js'
-import { askOnce, describeSpared, findSpared } from './retention.js'
-import { holdsKey, isWhole, listBackups, measureDiskRatio, type Rotation, readLabel } from './rotation.js'
-import { StalledToolError } from './tool.js'
+import { messageOf } from '../../base/util/thrown.ts'
+import type { BackupResult } from '../admin-api/index.ts'
+import { type CopiedBackup, type CopyOrder, type CopySteps, recordCopy, withNewBackup } from './copies.ts'
+import { readEncryptedName, sha256Of, sortByAge } from './names.ts'
+import { type CopyRecord, recordRoom } from './record.ts'
+import { askOnce, describeSpared, findSpared } from './retention.ts'
+import { holdsKey, isWhole, listBackups, measureDiskRatio, type Rotation, readLabel } from './rotation.ts'
+import { StalledToolError } from './tool.ts'
 
 export interface Snapshot {
   id: string

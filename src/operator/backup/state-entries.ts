@@ -6,11 +6,11 @@
  * which keeps all that is unchanged together. Their times decide only the order, so a wrong one costs only space.
  */
 import { lstatSync } from 'node:fs'
-import { Pacer } from '../../base/util/pacer.js'
-import { orElse } from '../../base/util/thrown.js'
-import type { DirNode, FileNode, PinnedState } from '../../storage/state/index.js'
-import type { ArchiveWriter } from './archive.js'
-import { PIECE_BYTES_MAX, writeEntry, writeFileEntry } from './entries.js'
+import { Pacer } from '../../base/util/pacer.ts'
+import { orElse } from '../../base/util/thrown.ts'
+import type { DirNode, FileNode, PinnedState } from '../../storage/state/index.ts'
+import type { ArchiveWriter } from './archive.ts'
+import { PIECE_BYTES_MAX, writeEntry, writeFileEntry } from './entries.ts'
 
 interface StateSource {
   pinned: PinnedState

@@ -5,15 +5,15 @@
 
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { hasLedgers } from '../../base/system/directory-owner.js'
-import { requireSpare, temporaryUse } from '../../base/system/disk-reserve.js'
-import { withStateStore, withStoppedLedgers } from '../../engine/replication/stopped.js'
-import { hashState } from '../../storage/state/index.js'
-import { ArchiveReader, type ArchiveSource } from './archive.js'
-import { BACKUP_FRAMES, EntryWriter, readEntry } from './entries.js'
-import { ArchiveError } from './errors.js'
-import { FrameQueue } from './ledger-frames.js'
-import { backupFrameBytes, takeManifest } from './restore.js'
+import { hasLedgers } from '../../base/system/directory-owner.ts'
+import { requireSpare, temporaryUse } from '../../base/system/disk-reserve.ts'
+import { withStateStore, withStoppedLedgers } from '../../engine/replication/stopped.ts'
+import { hashState } from '../../storage/state/index.ts'
+import { ArchiveReader, type ArchiveSource } from './archive.ts'
+import { BACKUP_FRAMES, EntryWriter, readEntry } from './entries.ts'
+import { ArchiveError } from './errors.ts'
+import { FrameQueue } from './ledger-frames.ts'
+import { backupFrameBytes, takeManifest } from './restore.ts'
 
 export interface StoredState {
   /** The folder that holds the state's files. It must not be written to. */

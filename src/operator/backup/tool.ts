@@ -1,10 +1,10 @@
 /** Runs rclone or restic, with this process's user and environment. */
 import { type ChildProcess, spawn } from 'node:child_process'
-import { birthOf, orElse, withDescendants } from '../../adapters/machine.js'
-import { describeSpan } from '../../base/util/duration.js'
-import { errorCodeOf } from '../../base/util/thrown.js'
-import { ArchiveError } from './errors.js'
-import { watchForStall } from './stall.js'
+import { birthOf, orElse, withDescendants } from '../../adapters/machine.ts'
+import { describeSpan } from '../../base/util/duration.ts'
+import { errorCodeOf } from '../../base/util/thrown.ts'
+import { ArchiveError } from './errors.ts'
+import { watchForStall } from './stall.ts'
 
 const COMPLAINT_BYTES = 4096
 const OUTPUT_BYTES_MAX = 64 * 1024 * 1024

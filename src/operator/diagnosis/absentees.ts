@@ -4,15 +4,15 @@
  * comes from a peer, so a hostile peer cannot give the operator instructions.
  */
 
-import type { PublicKey } from '../../base/model/index.js'
-import { shellWord } from '../../base/util/shell-word.js'
-import { explainAbstention, isAbstentionCause } from '../../consensus/abstention.js'
-import type { NonVotingReason } from '../../network/index.js'
-import type { Absentee } from '../admin-api/index.js'
-import { type NodeView, quorumNeeded } from '../node-view.js'
-import { canJudgePace } from './lateness.js'
-import { IF_MOVED, mayLackPath } from './missing-peers.js'
-import { type Obstacle, Voters, type VotersView } from './voters.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { shellWord } from '../../base/util/shell-word.ts'
+import { explainAbstention, isAbstentionCause } from '../../consensus/abstention.ts'
+import type { NonVotingReason } from '../../network/index.ts'
+import type { Absentee } from '../admin-api/index.ts'
+import { type NodeView, quorumNeeded } from '../node-view.ts'
+import { canJudgePace } from './lateness.ts'
+import { IF_MOVED, mayLackPath } from './missing-peers.ts'
+import { type Obstacle, Voters, type VotersView } from './voters.ts'
 
 /**
  * The reasons for which a validator abstains because it may have lost its earlier votes. `forget-votes` clears them.

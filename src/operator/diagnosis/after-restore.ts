@@ -1,11 +1,11 @@
 /** What `status`, `doctor` and the log say while a restored network is not yet, or no longer, on one chain. */
 
-import { listSome } from '../../base/util/format.js'
-import { describeAbstention, explainAbstention } from '../../consensus/abstention.js'
-import type { DoctorCheck } from '../admin-api/index.js'
-import type { NodeView } from '../node-view.js'
-import { raise } from './check.js'
-import { timeAheadMs } from './clock.js'
+import { listSome } from '../../base/util/format.ts'
+import { describeAbstention, explainAbstention } from '../../consensus/abstention.ts'
+import type { DoctorCheck } from '../admin-api/index.ts'
+import type { NodeView } from '../node-view.ts'
+import { raise } from './check.ts'
+import { timeAheadMs } from './clock.ts'
 
 type View = Pick<NodeView, 'engine' | 'ledgers' | 'network'>
 

@@ -3,13 +3,13 @@
  * in by it. That some peer has come in proves nothing, because it may have been given another address.
  */
 
-import { formatCount } from '../../base/util/format.js'
-import { ipOf, needsRelay } from '../../network/addresses/addresses.js'
-import { findAddresses } from '../../network/addresses/dns-lookup.js'
-import { realmOf } from '../../network/addresses/realms.js'
-import type { ReachabilityInfo } from '../../network/index.js'
-import type { DoctorCheck } from '../admin-api/index.js'
-import { check, raise } from './check.js'
+import { formatCount } from '../../base/util/format.ts'
+import { ipOf, needsRelay } from '../../network/addresses/addresses.ts'
+import { findAddresses } from '../../network/addresses/dns-lookup.ts'
+import { realmOf } from '../../network/addresses/realms.ts'
+import type { ReachabilityInfo } from '../../network/index.ts'
+import type { DoctorCheck } from '../admin-api/index.ts'
+import { check, raise } from './check.ts'
 
 type Resolve = (name: string) => Promise<{ address: string }[]>
 

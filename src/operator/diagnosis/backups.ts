@@ -1,10 +1,10 @@
 /** What an operator is told about a node's backups. */
 
-import { DAY_MS, describeSpan } from '../../base/util/duration.js'
-import { formatCount } from '../../base/util/format.js'
-import { ownServiceName } from '../../base/util/own-service.js'
-import type { BackupStatus, DoctorCheck } from '../admin-api/index.js'
-import { check, raise } from './check.js'
+import { DAY_MS, describeSpan } from '../../base/util/duration.ts'
+import { formatCount } from '../../base/util/format.ts'
+import { ownServiceName } from '../../base/util/own-service.ts'
+import type { BackupStatus, DoctorCheck } from '../admin-api/index.ts'
+import { check, raise } from './check.ts'
 
 /** The alerts HpBackupOld and HpBackupCopyOld have the same limit. */
 const OLD_MS = 2 * DAY_MS

@@ -3,8 +3,8 @@
  * `npm run generate:docs` writes the tables of docs/troubleshooting.md from this file.
  */
 
-import type { Duty, Severity } from '../admin-api/conditions.js'
-import { MISSING_OUTPUTS_ADVICE } from '../admin-api/history-words.js'
+import type { Duty, Severity } from '../admin-api/conditions.ts'
+import { MISSING_OUTPUTS_ADVICE } from '../admin-api/history-words.ts'
 
 export interface Entry {
   /** The name of its line in `doctor`. */

@@ -3,8 +3,8 @@
  * first, then its links, and then the peers. A consequence is only marked: JSON, metrics and readiness still have it.
  */
 
-import type { DoctorCheck } from '../admin-api/index.js'
-import type { Code } from './catalogue.js'
+import type { DoctorCheck } from '../admin-api/index.ts'
+import type { Code } from './catalogue.ts'
 
 const CALLS: Code[] = ['requests-fail', 'reads-fail']
 const QUORUM: Code[] = ['no-quorum', 'stalled', 'too-few-votes']

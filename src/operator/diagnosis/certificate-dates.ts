@@ -4,7 +4,7 @@
  */
 
 import { X509Certificate } from 'node:crypto'
-import { DAY_MS } from '../../base/util/duration.js'
+import { DAY_MS } from '../../base/util/duration.ts'
 
 /**
  * A certificate is about to expire in the last tenth of its life, but at most 14 days before its end. Automatic renewal

@@ -1,10 +1,10 @@
 /** The result of a check: `check` for one that has found nothing wrong, and `raise` for a condition. */
 
-import { errorCodeOf, isDiskFull } from '../../base/util/thrown.js'
-import { explainNoRoom } from '../../storage/state/index.js'
-import { type Condition, SEVERITIES, type Severity } from '../admin-api/conditions.js'
-import type { DoctorCheck } from '../admin-api/index.js'
-import { CATALOGUE, type Code } from './catalogue.js'
+import { errorCodeOf, isDiskFull } from '../../base/util/thrown.ts'
+import { explainNoRoom } from '../../storage/state/index.ts'
+import { type Condition, SEVERITIES, type Severity } from '../admin-api/conditions.ts'
+import type { DoctorCheck } from '../admin-api/index.ts'
+import { CATALOGUE, type Code } from './catalogue.ts'
 
 export function check(name: string, state: 'ok' | 'note', found: string, advice: string | null = null): DoctorCheck {
   return { name, state, found, advice }

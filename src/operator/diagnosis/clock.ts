@@ -6,14 +6,14 @@
  * operator, so the log, `status` and `doctor` explain it.
  */
 
-import { describeSpan } from '../../base/util/duration.js'
-import { abbreviate, formatCount } from '../../base/util/format.js'
-import { TOLERATED_OFFSET_MS } from '../../engine/api/data.js'
-import type { PeerInfo } from '../../network/index.js'
-import type { DoctorCheck } from '../admin-api/index.js'
-import type { NodeView } from '../node-view.js'
-import { CATALOGUE } from './catalogue.js'
-import { check, raise } from './check.js'
+import { describeSpan } from '../../base/util/duration.ts'
+import { abbreviate, formatCount } from '../../base/util/format.ts'
+import { TOLERATED_OFFSET_MS } from '../../engine/api/data.ts'
+import type { PeerInfo } from '../../network/index.ts'
+import type { DoctorCheck } from '../admin-api/index.ts'
+import type { NodeView } from '../node-view.ts'
+import { CATALOGUE } from './catalogue.ts'
+import { check, raise } from './check.ts'
 
 /** Clocks of machines that are set by NTP differ by far less. */
 const AHEAD_MIN_MS = 10_000

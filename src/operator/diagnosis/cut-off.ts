@@ -6,10 +6,10 @@
  * that of the sync state in `status`.
  */
 
-import type { CutOff } from '../../users/reads/types.js'
-import { quorumNeeded, validatorsPresent } from '../node-view.js'
-import { reachesQuorum, type TopologyView } from '../resilience/topology.js'
-import { findStandstill } from './standstill.js'
+import type { CutOff } from '../../users/reads/types.ts'
+import { quorumNeeded, validatorsPresent } from '../node-view.ts'
+import { reachesQuorum, type TopologyView } from '../resilience/topology.ts'
+import { findStandstill } from './standstill.ts'
 
 /** A node that fetches ledgers has missed some time only if its last one is older than a round and this margin. */
 const MARGIN_MS = 10_000

@@ -6,12 +6,12 @@
 import { constants, statSync } from 'node:fs'
 import { access, readdir, readlink, stat } from 'node:fs/promises'
 import { join, relative } from 'node:path'
-import type { Hash, PublicKey } from '../../base/model/index.js'
-import { listIfThere, statOrNull } from '../../base/util/files.js'
-import { formatBytes, formatCount } from '../../base/util/format.js'
-import { SET_ASIDE_FOLDER } from '../../base/util/set-aside.js'
-import { shellWord } from '../../base/util/shell-word.js'
-import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
+import type { Hash, PublicKey } from '../../base/model/index.ts'
+import { listIfThere, statOrNull } from '../../base/util/files.ts'
+import { formatBytes, formatCount } from '../../base/util/format.ts'
+import { SET_ASIDE_FOLDER } from '../../base/util/set-aside.ts'
+import { shellWord } from '../../base/util/shell-word.ts'
+import { errorCodeOf, messageOf } from '../../base/util/thrown.ts'
 import {
   ConfigError,
   contractPaths,
@@ -19,11 +19,11 @@ import {
   type NodeConfig,
   readSettings,
   variableOf
-} from '../../config/index.js'
-import { inspectVotes } from '../../engine/replication/stopped.js'
-import { FILE_SYSTEM_ADVICE, LINKED_STATE } from '../../storage/state/index.js'
-import type { DoctorCheck } from '../admin-api/index.js'
-import { adviseOnFiles, check, raise } from './check.js'
+} from '../../config/index.ts'
+import { inspectVotes } from '../../engine/replication/stopped.ts'
+import { FILE_SYSTEM_ADVICE, LINKED_STATE } from '../../storage/state/index.ts'
+import type { DoctorCheck } from '../admin-api/index.ts'
+import { adviseOnFiles, check, raise } from './check.ts'
 
 /** Keeps `doctor` quick on a large state. The entries nearest to its top come first. */
 const MAX_OWNER_CHECKS = 10_000

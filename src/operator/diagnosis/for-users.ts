@@ -1,9 +1,9 @@
 /** Picks, for requests and for reads, the condition that a user's failed call names. */
 
-import { restAfter } from '../../base/util/pause.js'
-import type { PublicConditions, UserDuty } from '../../users/server/conditions.js'
-import type { Condition } from '../admin-api/index.js'
-import type { NodeView } from '../node-view.js'
+import { restAfter } from '../../base/util/pause.ts'
+import type { PublicConditions, UserDuty } from '../../users/server/conditions.ts'
+import type { Condition } from '../admin-api/index.ts'
+import type { NodeView } from '../node-view.ts'
 
 /** Any user can ask, and a status of a large network takes milliseconds. This keeps them to 1 % of the node's time. */
 const KEPT = { factor: 100, leastMs: 500, mostMs: 5000 }

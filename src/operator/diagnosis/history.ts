@@ -1,8 +1,8 @@
 /** The checks that say which part of its history a node lacks. */
 
-import { describeSpan } from '../../base/util/duration.js'
-import { formatCount } from '../../base/util/format.js'
-import type { HistoryStatus } from '../../engine/api/status.js'
+import { describeSpan } from '../../base/util/duration.ts'
+import { formatCount } from '../../base/util/format.ts'
+import type { HistoryStatus } from '../../engine/api/status.ts'
 import {
   blockEndOf,
   countLedgers,
@@ -11,10 +11,10 @@ import {
   type SharedLedgers,
   spanOf,
   subtractRanges
-} from '../../storage/ledger/index.js'
-import { describeAwaited, describeMissingOutputs, MISSING_OUTPUTS_ADVICE } from '../admin-api/history-words.js'
-import type { DoctorCheck } from '../admin-api/index.js'
-import { raise } from './check.js'
+} from '../../storage/ledger/index.ts'
+import { describeAwaited, describeMissingOutputs, MISSING_OUTPUTS_ADVICE } from '../admin-api/history-words.ts'
+import type { DoctorCheck } from '../admin-api/index.ts'
+import { raise } from './check.ts'
 
 /** A store of an older release has no index yet, and reading all of its headers may take minutes. */
 const STOPPED_CHECK_MS = 3000

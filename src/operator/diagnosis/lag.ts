@@ -1,9 +1,9 @@
 /** Explains the lag of a node that is behind: whether it gains, how long it needs, and what helps if it cannot. */
 
-import type { LagStatus } from '../../base/model/lag.js'
-import { describeSpan } from '../../base/util/duration.js'
-import type { DoctorCheck } from '../admin-api/index.js'
-import { raise } from './check.js'
+import type { LagStatus } from '../../base/model/lag.ts'
+import { describeSpan } from '../../base/util/duration.ts'
+import type { DoctorCheck } from '../admin-api/index.ts'
+import { raise } from './check.ts'
 
 const LESS_LOAD = 'lower the load, or raise `minroundtime` if ledgers are short'
 const OTHERS = 'The other validators throttle the network for it, for up to seven minutes'

@@ -1,9 +1,9 @@
 /** Tells a validator that stays late from one that only serves its probation after an outage. */
 
-import type { PublicKey } from '../../base/model/index.js'
-import { TERM_MAX } from '../../consensus/slow-validator-detector.js'
-import type { EngineStatus } from '../../engine/api/status.js'
-import type { Network } from '../../network/index.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { TERM_MAX } from '../../consensus/slow-validator-detector.ts'
+import type { EngineStatus } from '../../engine/api/status.ts'
+import type { Network } from '../../network/index.ts'
 
 interface View {
   engine: { status: Pick<EngineStatus, 'tip' | 'slowValidators' | 'isCatchingUp'> }

@@ -1,8 +1,8 @@
 /** The check of `hp-p2p doctor` that verifies the newest stored ledgers, to detect damage on disk. */
 
-import { describeRanges, LedgerStoreError, type SharedLedgers, verifyChain } from '../../storage/ledger/index.js'
-import type { DoctorCheck } from '../admin-api/index.js'
-import { adviseOnFiles, check, raise } from './check.js'
+import { describeRanges, LedgerStoreError, type SharedLedgers, verifyChain } from '../../storage/ledger/index.ts'
+import type { DoctorCheck } from '../admin-api/index.ts'
+import { adviseOnFiles, check, raise } from './check.ts'
 
 /** Only the newest ledgers are checked. `ledger verify` checks the whole chain. */
 const CHECKED = 200

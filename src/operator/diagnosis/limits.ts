@@ -3,19 +3,19 @@
  * raises a condition from 80 % on.
  */
 
-import { RECEIPT_LIMITS } from '../../base/codec/receipts/receipt.js'
-import type { ConsensusConfig } from '../../base/model/index.js'
-import { reserveOf } from '../../base/system/disk-reserve.js'
-import { measureSizedDisk } from '../../base/system/disk-room.js'
-import { formatBytes } from '../../base/util/format.js'
-import type { ContractStatus } from '../../engine/api/status.js'
-import { estimateChangesMax } from '../../engine/peers/start-records.js'
-import { costOfCopy, DEFAULT_LIMITS, findLargestFile, measureReplicas } from '../../storage/state/index.js'
-import type { BackupStatus, DoctorCheck } from '../admin-api/index.js'
-import { PRIVATE_ENTRIES_MAX } from '../backup/record.js'
-import type { NodeView } from '../node-view.js'
-import type { Code } from './catalogue.js'
-import { check, raise } from './check.js'
+import { RECEIPT_LIMITS } from '../../base/codec/receipts/receipt.ts'
+import type { ConsensusConfig } from '../../base/model/index.ts'
+import { reserveOf } from '../../base/system/disk-reserve.ts'
+import { measureSizedDisk } from '../../base/system/disk-room.ts'
+import { formatBytes } from '../../base/util/format.ts'
+import type { ContractStatus } from '../../engine/api/status.ts'
+import { estimateChangesMax } from '../../engine/peers/start-records.ts'
+import { costOfCopy, DEFAULT_LIMITS, findLargestFile, measureReplicas } from '../../storage/state/index.ts'
+import type { BackupStatus, DoctorCheck } from '../admin-api/index.ts'
+import { PRIVATE_ENTRIES_MAX } from '../backup/record.ts'
+import type { NodeView } from '../node-view.ts'
+import type { Code } from './catalogue.ts'
+import { check, raise } from './check.ts'
 
 /** The alert HpLimitNear has the same threshold. */
 const NEAR = 0.8

@@ -2,14 +2,14 @@
 
 import { readdir } from 'node:fs/promises'
 import { relative } from 'node:path'
-import { ifThere, isReachable } from '../../base/util/files.js'
-import { formatCount } from '../../base/util/format.js'
-import { shellWord } from '../../base/util/shell-word.js'
-import { contractPaths, findLostHistory, LOST_HISTORY_REMEDY } from '../../config/index.js'
-import { genesisFileOf } from '../../storage/ledger/index.js'
-import type { DoctorCheck } from '../admin-api/index.js'
-import type { NodeView } from '../node-view.js'
-import { raise } from './check.js'
+import { ifThere, isReachable } from '../../base/util/files.ts'
+import { formatCount } from '../../base/util/format.ts'
+import { shellWord } from '../../base/util/shell-word.ts'
+import { contractPaths, findLostHistory, LOST_HISTORY_REMEDY } from '../../config/index.ts'
+import { genesisFileOf } from '../../storage/ledger/index.ts'
+import type { DoctorCheck } from '../admin-api/index.ts'
+import type { NodeView } from '../node-view.ts'
+import { raise } from './check.ts'
 
 /** A nightly cleanup keeps the warning up, and a single accident does not. */
 const RECENT_MS = 25 * 3600 * 1000

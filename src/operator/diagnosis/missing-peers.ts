@@ -3,11 +3,11 @@
  * the remedy. Apart from addresses no text comes from a peer, so a hostile peer cannot give the operator instructions.
  */
 
-import { needsRelay } from '../../network/addresses/addresses.js'
-import { ownAddresses } from '../../network/addresses/local-address.js'
-import { realmOf } from '../../network/addresses/realms.js'
-import type { DialOutcome, FailedDial, Network, PeerInfo } from '../../network/index.js'
-import type { PeerDiagnosis } from '../admin-api/index.js'
+import { needsRelay } from '../../network/addresses/addresses.ts'
+import { ownAddresses } from '../../network/addresses/local-address.ts'
+import { realmOf } from '../../network/addresses/realms.ts'
+import type { DialOutcome, FailedDial, Network, PeerInfo } from '../../network/index.ts'
+import type { PeerDiagnosis } from '../admin-api/index.ts'
 
 const FOUND: Record<Exclude<DialOutcome, 'no-route'>, string> = {
   self: 'the address leads to this node itself',

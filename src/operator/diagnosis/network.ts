@@ -3,16 +3,16 @@
  * relays, connections to validators, and bans.
  */
 
-import { readProxy } from '../../base/net/proxy-settings.js'
-import { proxyRefusal } from '../../base/net/proxy-tunnel.js'
-import { abbreviate, formatCount } from '../../base/util/format.js'
-import { needsRelay } from '../../network/addresses/addresses.js'
-import { realmOf } from '../../network/addresses/realms.js'
-import type { PeerInfo, ReachabilityInfo } from '../../network/index.js'
-import type { DoctorCheck, Finding, NodeStatus } from '../admin-api/index.js'
-import type { NodeView } from '../node-view.js'
-import { check, raise } from './check.js'
-import { diagnose, explainMissing } from './missing-peers.js'
+import { readProxy } from '../../base/net/proxy-settings.ts'
+import { proxyRefusal } from '../../base/net/proxy-tunnel.ts'
+import { abbreviate, formatCount } from '../../base/util/format.ts'
+import { needsRelay } from '../../network/addresses/addresses.ts'
+import { realmOf } from '../../network/addresses/realms.ts'
+import type { PeerInfo, ReachabilityInfo } from '../../network/index.ts'
+import type { DoctorCheck, Finding, NodeStatus } from '../admin-api/index.ts'
+import type { NodeView } from '../node-view.ts'
+import { check, raise } from './check.ts'
+import { diagnose, explainMissing } from './missing-peers.ts'
 
 const NAMED_MAX = 5
 

@@ -1,13 +1,13 @@
 /** The checks on whether a running node follows its network, and on validators that misbehave or hold it back. */
 
-import { abbreviate, formatCount } from '../../base/util/format.js'
-import { DUPLICATE_KEY_ADVICE } from '../../network/index.js'
-import type { DoctorCheck, NodeStatus } from '../admin-api/index.js'
-import type { NodeView } from '../node-view.js'
-import { recoveryWarnings } from '../resilience/topology.js'
-import { check, raise } from './check.js'
-import { examineLag } from './lag.js'
-import { describeStandstill, type Standstill } from './standstill.js'
+import { abbreviate, formatCount } from '../../base/util/format.ts'
+import { DUPLICATE_KEY_ADVICE } from '../../network/index.ts'
+import type { DoctorCheck, NodeStatus } from '../admin-api/index.ts'
+import type { NodeView } from '../node-view.ts'
+import { recoveryWarnings } from '../resilience/topology.ts'
+import { check, raise } from './check.ts'
+import { examineLag } from './lag.ts'
+import { describeStandstill, type Standstill } from './standstill.ts'
 
 type Isolation = { found: string; remedy: string } | null
 

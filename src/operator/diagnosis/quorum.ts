@@ -1,8 +1,8 @@
 /** The checks on the quorum. They also warn when one more failure would halt the network. */
 
-import type { DoctorCheck, Finding, NodeStatus, Resilience } from '../admin-api/index.js'
-import { describeResilience, listNeededRelays } from '../admin-api/resilience-words.js'
-import { check, raise } from './check.js'
+import type { DoctorCheck, Finding, NodeStatus, Resilience } from '../admin-api/index.ts'
+import { describeResilience, listNeededRelays } from '../admin-api/resilience-words.ts'
+import { check, raise } from './check.ts'
 
 /** Checks whether ledgers can close and what that survives, and names each validator that does not vote, or is slow. */
 export function examineQuorum(status: NodeStatus, ownAbstention?: string): DoctorCheck[] {

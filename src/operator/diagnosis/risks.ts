@@ -4,16 +4,16 @@
  * these findings too.
  */
 
-import type { History } from '../../base/model/history.js'
-import { DAY_MS, describeSpan, durationMs, toDuration } from '../../base/util/duration.js'
-import { abbreviate } from '../../base/util/format.js'
-import { keepsFullHistory } from '../../engine/peers/holdings.js'
-import { CLOSING_ADVICE, describeExposure } from '../../governance/programs/exposure.js'
-import type { PeerInfo } from '../../network/index.js'
-import type { DoctorCheck } from '../admin-api/index.js'
-import type { NodeView } from '../node-view.js'
-import { findDateFault } from './certificate-dates.js'
-import { raise } from './check.js'
+import type { History } from '../../base/model/history.ts'
+import { DAY_MS, describeSpan, durationMs, toDuration } from '../../base/util/duration.ts'
+import { abbreviate } from '../../base/util/format.ts'
+import { keepsFullHistory } from '../../engine/peers/holdings.ts'
+import { CLOSING_ADVICE, describeExposure } from '../../governance/programs/exposure.ts'
+import type { PeerInfo } from '../../network/index.ts'
+import type { DoctorCheck } from '../admin-api/index.ts'
+import type { NodeView } from '../node-view.ts'
+import { findDateFault } from './certificate-dates.ts'
+import { raise } from './check.ts'
 
 export function examineCertificate(chain: Buffer | string | undefined): DoctorCheck[] {
   const fault = chain === undefined ? null : findDateFault(chain)

@@ -3,14 +3,14 @@
  * stopped.ts is the counterpart for a node that does not answer.
  */
 
-import { contractPaths } from '../../config/index.js'
-import type { DoctorReport, NodeStatus } from '../admin-api/index.js'
-import { adviseOnProgram, describeUnmetNeeds } from '../deploys.js'
-import type { NodeView } from '../node-view.js'
-import { examineClaimed } from './announced.js'
-import { withUnwritableState } from './causes.js'
-import { runChecks } from './conditions.js'
-import { ASK_DOCTOR } from './failing-calls.js'
+import { contractPaths } from '../../config/index.ts'
+import type { DoctorReport, NodeStatus } from '../admin-api/index.ts'
+import { adviseOnProgram, describeUnmetNeeds } from '../deploys.ts'
+import type { NodeView } from '../node-view.ts'
+import { examineClaimed } from './announced.ts'
+import { withUnwritableState } from './causes.ts'
+import { runChecks } from './conditions.ts'
+import { ASK_DOCTOR } from './failing-calls.ts'
 import {
   examineJournal,
   examineLinks,
@@ -18,11 +18,11 @@ import {
   examineSecret,
   examineSetAside,
   examineStateOwner
-} from './files.js'
-import { examineLedgers } from './ledgers.js'
-import { examineDiskSpeed } from './machine.js'
-import { isClaimed } from './network.js'
-import { adviseOnRemovedNodejs, examineProgramFiles } from './program.js'
+} from './files.ts'
+import { examineLedgers } from './ledgers.ts'
+import { examineDiskSpeed } from './machine.ts'
+import { isClaimed } from './network.ts'
+import { adviseOnRemovedNodejs, examineProgramFiles } from './program.ts'
 
 export async function examineNode(node: NodeView, status: NodeStatus): Promise<DoctorReport> {
   const { dir } = node.config

@@ -1,11 +1,11 @@
 /** The checks on the contract's isolation: the bubblewrap sandbox and the limit on processes. */
 
-import type { ProcessBound, SandboxFact } from '../../contract/index.js'
-import { LATE_WRITE_REMEDY, LOST_WRITE_REMEDY } from '../../contract/run/late-write-warning.js'
-import { RUN_UNCONFINED } from '../../contract/sandbox/types.js'
-import type { ContractStatus } from '../../engine/api/status.js'
-import type { DoctorCheck } from '../admin-api/index.js'
-import { check, raise } from './check.js'
+import type { ProcessBound, SandboxFact } from '../../contract/index.ts'
+import { LATE_WRITE_REMEDY, LOST_WRITE_REMEDY } from '../../contract/run/late-write-warning.ts'
+import { RUN_UNCONFINED } from '../../contract/sandbox/types.ts'
+import type { ContractStatus } from '../../engine/api/status.ts'
+import type { DoctorCheck } from '../admin-api/index.ts'
+import { check, raise } from './check.ts'
 
 /** Reports how the contract is isolated, which features the machine lacks, and what an adapter cannot keep safe. */
 export function examineSurroundings(contract: ContractStatus): DoctorCheck[] {

@@ -7,17 +7,17 @@
 
 import fs from 'node:fs'
 import { relative } from 'node:path'
-import { isAbsence, withFd } from '../../base/util/files.js'
-import { isWithin } from '../../base/util/is-within.js'
-import { tryParseJson } from '../../base/util/json.js'
-import { decodeSavedText } from '../../base/util/saved-text.js'
-import { shellWord } from '../../base/util/shell-word.js'
-import { errorCodeOf, orElse } from '../../base/util/thrown.js'
-import { contractPaths, keyFileOf, type NodeConfig, parseConfigText, parseSecretKey } from '../../config/index.js'
-import type { Integration } from '../../users/integrations/types.js'
-import type { DoctorCheck } from '../admin-api/index.js'
-import { WITHOUT_INTEGRATIONS } from '../admin-api/key-words.js'
-import { raise } from './check.js'
+import { isAbsence, withFd } from '../../base/util/files.ts'
+import { isWithin } from '../../base/util/is-within.ts'
+import { tryParseJson } from '../../base/util/json.ts'
+import { decodeSavedText } from '../../base/util/saved-text.ts'
+import { shellWord } from '../../base/util/shell-word.ts'
+import { errorCodeOf, orElse } from '../../base/util/thrown.ts'
+import { contractPaths, keyFileOf, type NodeConfig, parseConfigText, parseSecretKey } from '../../config/index.ts'
+import type { Integration } from '../../users/integrations/types.ts'
+import type { DoctorCheck } from '../admin-api/index.ts'
+import { WITHOUT_INTEGRATIONS } from '../admin-api/key-words.ts'
+import { raise } from './check.ts'
 
 /** This is far above any real file, and bounds the cost of a wrong one. */
 const FILE_BYTES_MAX = 16 * 1024 * 1024

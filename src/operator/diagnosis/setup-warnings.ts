@@ -3,14 +3,14 @@
  * later.
  */
 
-import { findWeakValidator } from '../../base/codec/index.js'
-import { BLAKE3_WARNINGS } from '../../base/crypto/index.js'
-import type { ConsensusConfig } from '../../base/model/index.js'
-import { LOG_EVENT } from '../../base/util/log-events.js'
-import type { DoctorCheck } from '../admin-api/index.js'
-import type { NodeView } from '../node-view.js'
-import { describeOwnAbstention, examineChain } from './after-restore.js'
-import { raise, toConditions, toSentence } from './check.js'
+import { findWeakValidator } from '../../base/codec/index.ts'
+import { BLAKE3_WARNINGS } from '../../base/crypto/index.ts'
+import type { ConsensusConfig } from '../../base/model/index.ts'
+import { LOG_EVENT } from '../../base/util/log-events.ts'
+import type { DoctorCheck } from '../admin-api/index.ts'
+import type { NodeView } from '../node-view.ts'
+import { describeOwnAbstention, examineChain } from './after-restore.ts'
+import { raise, toConditions, toSentence } from './check.ts'
 
 /**
  * Finds signs that hp.cfg does not do what its operator meant. Its `unl` only sets the validators of a new network.

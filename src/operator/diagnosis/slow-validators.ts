@@ -4,10 +4,10 @@
  * quiet network. A warning is due only if neither distance nor a past outage explains that. Those two get a note.
  */
 
-import type { PublicKey } from '../../base/model/index.js'
-import type { Absentee, SlowValidator } from '../admin-api/index.js'
-import type { NodeView } from '../node-view.js'
-import { canJudgePace } from './lateness.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import type { Absentee, SlowValidator } from '../admin-api/index.ts'
+import type { NodeView } from '../node-view.ts'
+import { canJudgePace } from './lateness.ts'
 
 type View = Pick<NodeView, 'chain' | 'engine' | 'network' | 'publicKey' | 'startedAtMs' | 'lateness'>
 

@@ -4,11 +4,11 @@
  * effect on consensus.
  */
 
-import type { PublicKey } from '../../base/model/index.js'
-import { BRISK_ROUNDTIME_MS } from '../../base/model/pace.js'
-import type { UserNotice } from '../../users/index.js'
-import { missingValidators, type NodeView } from '../node-view.js'
-import { HEARD_MS } from './voters.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { BRISK_ROUNDTIME_MS } from '../../base/model/pace.ts'
+import type { UserNotice } from '../../users/index.ts'
+import { missingValidators, type NodeView } from '../node-view.ts'
+import { HEARD_MS } from './voters.ts'
 
 /** A network stands still when no ledger closes for this long, beyond the round time and a running execution. */
 const SILENCE_MS = 10_000

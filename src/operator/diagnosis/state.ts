@@ -1,14 +1,14 @@
 /** The checks on whether a running node has the agreed state. */
 
 import { join } from 'node:path'
-import { describeSpan } from '../../base/util/duration.js'
-import { abbreviate, formatCount } from '../../base/util/format.js'
-import { SET_ASIDE_FOLDER } from '../../base/util/set-aside.js'
-import { contractPaths } from '../../config/index.js'
-import { FILE_SYSTEM_ADVICE, StateError, type SyncProgress } from '../../storage/state/index.js'
-import type { DoctorCheck } from '../admin-api/index.js'
-import type { NodeView } from '../node-view.js'
-import { check, raise } from './check.js'
+import { describeSpan } from '../../base/util/duration.ts'
+import { abbreviate, formatCount } from '../../base/util/format.ts'
+import { SET_ASIDE_FOLDER } from '../../base/util/set-aside.ts'
+import { contractPaths } from '../../config/index.ts'
+import { FILE_SYSTEM_ADVICE, StateError, type SyncProgress } from '../../storage/state/index.ts'
+import type { DoctorCheck } from '../admin-api/index.ts'
+import type { NodeView } from '../node-view.ts'
+import { check, raise } from './check.ts'
 
 type StateView = Pick<NodeView, 'engine' | 'state' | 'config'>
 

@@ -5,15 +5,15 @@
 
 import { lstatSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { isAbsence } from '../../base/util/files.js'
-import { messageOf } from '../../base/util/thrown.js'
-import { contractPaths, type NodeConfig } from '../../config/index.js'
-import { FILE_BYTES } from '../../contract/process/disk-count.js'
-import { ConfigDates, type SharedLedgers } from '../../storage/ledger/index.js'
-import type { DoctorCheck } from '../admin-api/index.js'
-import { readBackupStatus } from '../backup/record.js'
-import { check } from './check.js'
-import { measureBackup, measureChanges, measureState, raiseNear, type StateSizes } from './limits.js'
+import { isAbsence } from '../../base/util/files.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import { contractPaths, type NodeConfig } from '../../config/index.ts'
+import { FILE_BYTES } from '../../contract/process/disk-count.ts'
+import { ConfigDates, type SharedLedgers } from '../../storage/ledger/index.ts'
+import type { DoctorCheck } from '../admin-api/index.ts'
+import { readBackupStatus } from '../backup/record.ts'
+import { check } from './check.ts'
+import { measureBackup, measureChanges, measureState, raiseNear, type StateSizes } from './limits.ts'
 
 function readSizes(stateDir: string): StateSizes {
   const sizes = { entries: 0, bytes: 0, counted: 0, largest: { path: '', bytes: 0 } }

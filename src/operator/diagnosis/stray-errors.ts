@@ -1,7 +1,7 @@
-import { formatCount } from '../../base/util/format.js'
-import type { StrayErrors } from '../../base/util/stray-errors.js'
-import type { DoctorCheck } from '../admin-api/index.js'
-import { check, raise } from './check.js'
+import { formatCount } from '../../base/util/format.ts'
+import type { StrayErrors } from '../../base/util/stray-errors.ts'
+import type { DoctorCheck } from '../admin-api/index.ts'
+import { check, raise } from './check.ts'
 
 /** An older error is only noted, so that a single one does not leave a warning until the next restart. */
 const RECENT_MS = 24 * 3600 * 1000

@@ -5,12 +5,12 @@
  * to explain an outage. Consensus itself never uses it.
  */
 
-import type { PublicKey } from '../../base/model/index.js'
-import { WIRE, wireOf } from '../../base/model/wire.js'
-import { forcesAbstention, isAbstentionCause } from '../../consensus/abstention.js'
-import type { NonVotingReason, PeerInfo } from '../../network/index.js'
-import { OLD_RELEASE } from '../../network/index.js'
-import type { NodeView } from '../node-view.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { WIRE, wireOf } from '../../base/model/wire.ts'
+import { forcesAbstention, isAbstentionCause } from '../../consensus/abstention.ts'
+import type { NonVotingReason, PeerInfo } from '../../network/index.ts'
+import { OLD_RELEASE } from '../../network/index.ts'
+import type { NodeView } from '../node-view.ts'
 
 /** Validators resend their messages until the ledger closes: every second, or every four in a large network. */
 export const HEARD_MS = 5000

@@ -1,9 +1,9 @@
 /** The checks on a running node's webhooks. */
-import type { SharingStatus, WebhookStatus } from '../../base/model/webhook.js'
-import { shellWord } from '../../base/util/shell-word.js'
-import type { DoctorCheck } from '../admin-api/index.js'
-import { adviseOnWebhook, describeSharing, describeWebhook, needsOperator } from '../admin-api/webhook-words.js'
-import { check, raise } from './check.js'
+import type { SharingStatus, WebhookStatus } from '../../base/model/webhook.ts'
+import { shellWord } from '../../base/util/shell-word.ts'
+import type { DoctorCheck } from '../admin-api/index.ts'
+import { adviseOnWebhook, describeSharing, describeWebhook, needsOperator } from '../admin-api/webhook-words.ts'
+import { check, raise } from './check.ts'
 
 const IF_NEW_PASSWORD = 'if the receiver has a new password, give it with `hp-p2p integration edit --header`'
 const IF_BEHIND = 'let the node catch up; if it does not, its other conditions say why'

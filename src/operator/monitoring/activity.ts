@@ -4,13 +4,13 @@
  */
 
 import { EventEmitter } from 'node:events'
-import type { Certificate, LastExecution, Ledger, PublicKey } from '../../base/model/index.js'
-import { BoundedMap } from '../../base/util/collections/index.js'
-import type { LedgerListener } from '../../engine/api/engine.js'
-import type { EngineObserver } from '../../engine/api/status.js'
-import { orNull } from '../../storage/ledger/index.js'
-import { missingValidators, type NodeView } from '../node-view.js'
-import type { LedgerRow, Participation } from '../web-console/index.js'
+import type { Certificate, LastExecution, Ledger, PublicKey } from '../../base/model/index.ts'
+import { BoundedMap } from '../../base/util/collections/index.ts'
+import type { LedgerListener } from '../../engine/api/engine.ts'
+import type { EngineObserver } from '../../engine/api/status.ts'
+import { orNull } from '../../storage/ledger/index.ts'
+import { missingValidators, type NodeView } from '../node-view.ts'
+import type { LedgerRow, Participation } from '../web-console/index.ts'
 
 const LEDGERS_KEPT = 30
 /** Proposals arrive for the last ledger, the current one and the next. */

@@ -5,14 +5,14 @@
  */
 
 import { join } from 'node:path'
-import { listIfThere } from '../../base/util/files.js'
-import { messageOf } from '../../base/util/thrown.js'
-import { withoutUndone } from '../../governance/deploy/history.js'
-import type { AdminSource, BackupResult } from '../admin-api/index.js'
-import { parseLabel } from '../backup/label.js'
-import { describeSpared } from '../backup/retention.js'
-import { readLabel } from '../backup/rotation.js'
-import type { BackupProgress, ConsoleBackups } from '../web-console/index.js'
+import { listIfThere } from '../../base/util/files.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import { withoutUndone } from '../../governance/deploy/history.ts'
+import type { AdminSource, BackupResult } from '../admin-api/index.ts'
+import { parseLabel } from '../backup/label.ts'
+import { describeSpared } from '../backup/retention.ts'
+import { readLabel } from '../backup/rotation.ts'
+import type { BackupProgress, ConsoleBackups } from '../web-console/index.ts'
 
 const KEPT = 3
 

@@ -1,18 +1,18 @@
 /** A change of the network in the console: the warnings before its approval, the way to its end, and its withdrawal. */
 
-import { numberOf } from '../../base/model/config-numbers.js'
-import type { ConfigApproval, ConsensusConfig } from '../../base/model/index.js'
-import { formatCount } from '../../base/util/format.js'
-import { isFulfilled, ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
-import { isUndone } from '../../governance/deploy/history.js'
-import { describeUndone } from '../../governance/deploy/undone-words.js'
-import { AdminError, type AdminSource, type ApprovalResult } from '../admin-api/index.js'
-import { BEFORE_STOPPING, NO_QUORUM_ADVICE } from '../admin-api/membership.js'
-import { describeBelongings } from '../belongings.js'
-import { isSame, judgeApproval } from '../membership.js'
-import type { NodeView } from '../node-view.js'
-import { reachesQuorum } from '../resilience/topology.js'
-import type { ChangePreview, ChangeProgress } from '../web-console/index.js'
+import { numberOf } from '../../base/model/config-numbers.ts'
+import type { ConfigApproval, ConsensusConfig } from '../../base/model/index.ts'
+import { formatCount } from '../../base/util/format.ts'
+import { isFulfilled, ORIGINAL_PROGRAM } from '../../consensus/approvals.ts'
+import { isUndone } from '../../governance/deploy/history.ts'
+import { describeUndone } from '../../governance/deploy/undone-words.ts'
+import { AdminError, type AdminSource, type ApprovalResult } from '../admin-api/index.ts'
+import { BEFORE_STOPPING, NO_QUORUM_ADVICE } from '../admin-api/membership.ts'
+import { describeBelongings } from '../belongings.ts'
+import { isSame, judgeApproval } from '../membership.ts'
+import type { NodeView } from '../node-view.ts'
+import { reachesQuorum } from '../resilience/topology.ts'
+import type { ChangePreview, ChangeProgress } from '../web-console/index.ts'
 
 /** Collects all that the command line would print about this approval. */
 export async function previewChange(node: NodeView, approval: ConfigApproval): Promise<ChangePreview> {

@@ -8,14 +8,14 @@
  */
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
-import type { Hash, PublicKey } from '../../base/model/index.js'
-import { BoundedMap } from '../../base/util/collections/index.js'
-import { tryParseJson } from '../../base/util/json.js'
-import { PACKAGE_DIR } from '../../base/util/package.js'
-import { describeGrantCost, findUnmetNeeds, formatNeeds } from '../../config/index.js'
-import { AdminError, type AdminSource, type ApprovalResult } from '../admin-api/index.js'
-import type { NodeView } from '../node-view.js'
-import type { DeployReview, DeployReviews, DryRun } from '../web-console/index.js'
+import type { Hash, PublicKey } from '../../base/model/index.ts'
+import { BoundedMap } from '../../base/util/collections/index.ts'
+import { tryParseJson } from '../../base/util/json.ts'
+import { PACKAGE_DIR } from '../../base/util/package.ts'
+import { describeGrantCost, findUnmetNeeds, formatNeeds } from '../../config/index.ts'
+import { AdminError, type AdminSource, type ApprovalResult } from '../admin-api/index.ts'
+import type { NodeView } from '../node-view.ts'
+import type { DeployReview, DeployReviews, DryRun } from '../web-console/index.ts'
 
 const PROGRAM = join(PACKAGE_DIR, 'dist', 'cli', 'bin.cjs')
 const OUTPUT_BYTES_MAX = 64 * 1024 * 1024

@@ -4,14 +4,14 @@
  * when no sign-in link or session is valid.
  */
 
-import { Mutex } from '../../base/util/mutex.js'
-import { answerProbe, type Probe } from '../admin-api/health.js'
-import { AdminError, type AdminSource, type ConsoleLink } from '../admin-api/index.js'
-import type { NodeView } from '../node-view.js'
-import { type ConsoleServer, type ConsoleSource, openConsoleServer } from '../web-console/index.js'
-import { Activity } from './activity.js'
-import { cached } from './cached.js'
-import { createConsoleSource } from './overview.js'
+import { Mutex } from '../../base/util/mutex.ts'
+import { answerProbe, type Probe } from '../admin-api/health.ts'
+import { AdminError, type AdminSource, type ConsoleLink } from '../admin-api/index.ts'
+import type { NodeView } from '../node-view.ts'
+import { type ConsoleServer, type ConsoleSource, openConsoleServer } from '../web-console/index.ts'
+import { Activity } from './activity.ts'
+import { cached } from './cached.ts'
+import { createConsoleSource } from './overview.ts'
 
 const UNUSED_CHECK_MS = 60_000
 const PROBE_MS = 100
@@ -34,7 +34,7 @@ export class Monitoring {
     const activity = new Activity(node)
     const monitoring = new Monitoring(node, createConsoleSource(node, admin, activity))
     const address = node.config.admin
-    const metrics = address === undefined ? null : (await import('./metrics.js')).createMetrics(node, admin, activity)
+    const metrics = address === undefined ? null : (await import('./metrics.ts')).createMetrics(node, admin, activity)
     node.chain.follow('report', activity)
     node.engine.observe(activity)
     const recentStatus = cached(PROBE_MS, async () => admin.status())

@@ -4,11 +4,11 @@
  */
 
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client'
-import type { AdminSource } from '../admin-api/index.js'
-import type { NodeView } from '../node-view.js'
-import type { Activity } from './activity.js'
-import { cached } from './cached.js'
-import { createSampler, type Reading } from './readings.js'
+import type { AdminSource } from '../admin-api/index.ts'
+import type { NodeView } from '../node-view.ts'
+import type { Activity } from './activity.ts'
+import { cached } from './cached.ts'
+import { createSampler, type Reading } from './readings.ts'
 
 const PREFIX = 'hp_p2p_'
 const SCRAPE_MS = 250

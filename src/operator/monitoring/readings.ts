@@ -5,16 +5,16 @@
 
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { SPARE } from '../../base/leveldb/file-names.js'
-import type { WebhookStatus } from '../../base/model/webhook.js'
-import { measureSizedDisk } from '../../base/system/disk-room.js'
-import { statOrNull } from '../../base/util/files.js'
-import { contractPaths } from '../../config/index.js'
-import { DUTIES } from '../admin-api/conditions.js'
-import type { AdminSource, Finding, NodeStatus, SyncState } from '../admin-api/index.js'
-import { measureLimits } from '../diagnosis/limits.js'
-import type { NodeView } from '../node-view.js'
-import { cached } from './cached.js'
+import { SPARE } from '../../base/leveldb/file-names.ts'
+import type { WebhookStatus } from '../../base/model/webhook.ts'
+import { measureSizedDisk } from '../../base/system/disk-room.ts'
+import { statOrNull } from '../../base/util/files.ts'
+import { contractPaths } from '../../config/index.ts'
+import { DUTIES } from '../admin-api/conditions.ts'
+import type { AdminSource, Finding, NodeStatus, SyncState } from '../admin-api/index.ts'
+import { measureLimits } from '../diagnosis/limits.ts'
+import type { NodeView } from '../node-view.ts'
+import { cached } from './cached.ts'
 
 /** An unknown value is null, and its series is left out. */
 type Value = number | boolean | null

@@ -4,17 +4,17 @@
  * none can close, and this command is the operator's way out, at the risk of a fork.
  */
 
-import type { PublicKey } from '../../base/model/index.js'
-import { hasLedgers } from '../../base/system/directory-owner.js'
-import { shellWord } from '../../base/util/shell-word.js'
-import { forcesAbstention } from '../../consensus/abstention.js'
-import { quorumOf } from '../../consensus/quorum.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { hasLedgers } from '../../base/system/directory-owner.ts'
+import { shellWord } from '../../base/util/shell-word.ts'
+import { forcesAbstention } from '../../consensus/abstention.ts'
+import { quorumOf } from '../../consensus/quorum.ts'
 import {
   hasLostVotes,
   mayLackLedgers,
   readAwaitedObservers,
   withStoppedLedgers
-} from '../../engine/replication/stopped.js'
+} from '../../engine/replication/stopped.ts'
 
 /**
  * Says whether a survivor needs this command after a recovery. Returns null if it will vote without it.

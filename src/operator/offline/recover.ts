@@ -8,22 +8,22 @@
  * repeated after a crash.
  */
 
-import { commandLog } from '../../base/logs/command-log.js'
-import type { AgreedResult, Hash, PublicKey } from '../../base/model/index.js'
-import { withCommandLock } from '../../base/system/directory-lock.js'
-import { hasLedgers } from '../../base/system/directory-owner.js'
-import { NodeError } from '../../base/util/node-error.js'
-import { SetAside } from '../../base/util/set-aside.js'
-import { shellWord } from '../../base/util/shell-word.js'
-import { contractPaths, readRecoveries, writeRecoveries } from '../../config/index.js'
+import { commandLog } from '../../base/logs/command-log.ts'
+import type { AgreedResult, Hash, PublicKey } from '../../base/model/index.ts'
+import { withCommandLock } from '../../base/system/directory-lock.ts'
+import { hasLedgers } from '../../base/system/directory-owner.ts'
+import { NodeError } from '../../base/util/node-error.ts'
+import { SetAside } from '../../base/util/set-aside.ts'
+import { shellWord } from '../../base/util/shell-word.ts'
+import { contractPaths, readRecoveries, writeRecoveries } from '../../config/index.ts'
 import {
   listRecoveries,
   restoreLastResult,
   withLedgerStore,
   withStoppedLedgers
-} from '../../engine/replication/stopped.js'
-import type { LedgerLink, LedgerStore } from '../../storage/ledger/index.js'
-import { planRecovery } from './recovery-plan.js'
+} from '../../engine/replication/stopped.ts'
+import type { LedgerLink, LedgerStore } from '../../storage/ledger/index.ts'
+import { planRecovery } from './recovery-plan.ts'
 
 export interface RecoveryReport {
   /** The hash that names the recovery. */

@@ -5,11 +5,11 @@
  * state that this node does not have.
  */
 
-import type { Certificate, ConsensusConfig, ExecutionResult, Ledger, PublicKey } from '../../base/model/index.js'
-import { NodeError } from '../../base/util/node-error.js'
-import { shellWord } from '../../base/util/shell-word.js'
-import { readVotes } from '../../engine/replication/stopped.js'
-import { failedRun, isSkipped, skippedRun } from '../../engine/run/run.js'
+import type { Certificate, ConsensusConfig, ExecutionResult, Ledger, PublicKey } from '../../base/model/index.ts'
+import { NodeError } from '../../base/util/node-error.ts'
+import { shellWord } from '../../base/util/shell-word.ts'
+import { readVotes } from '../../engine/replication/stopped.ts'
+import { failedRun, isSkipped, skippedRun } from '../../engine/run/run.ts'
 import {
   ATTEMPTS_MAX,
   buildRecovery,
@@ -18,7 +18,7 @@ import {
   type RecoveredResult,
   readConfig,
   readToExecute
-} from '../../storage/ledger/index.js'
+} from '../../storage/ledger/index.ts'
 
 /** The recovery that a survivor can make from its last ledger. */
 export interface Plan {

@@ -3,11 +3,11 @@
  * journal for that key. Otherwise the node would assume that it had lost its journal, and would abstain from voting.
  */
 
-import type { PublicKey } from '../../base/model/index.js'
-import { hasLedgers } from '../../base/system/directory-owner.js'
-import { type RekeyResult, replaceKey } from '../../config/index.js'
-import { beginVotes, restoreLastResult, withLedgerStore } from '../../engine/replication/stopped.js'
-import { rethrowAsAdminError } from '../admin-api/index.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { hasLedgers } from '../../base/system/directory-owner.ts'
+import { type RekeyResult, replaceKey } from '../../config/index.ts'
+import { beginVotes, restoreLastResult, withLedgerStore } from '../../engine/replication/stopped.ts'
+import { rethrowAsAdminError } from '../admin-api/index.ts'
 
 /**
  * Gives a node directory a new key pair, and drops the old key's journal. The caller ensures that no

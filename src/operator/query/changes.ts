@@ -8,8 +8,8 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
 import initSqlite, { type Sqlite3Static } from '@sqlite.org/sqlite-wasm'
-import { messageOf } from '../../base/util/thrown.js'
-import type { Cell } from '../admin-api/query.js'
+import { messageOf } from '../../base/util/thrown.ts'
+import type { Cell } from '../admin-api/query.ts'
 import {
   type FileChange,
   type ItemChanges,
@@ -17,13 +17,13 @@ import {
   type MigrationChanges,
   tally,
   within
-} from './library-changes.js'
-import { closeDatabaseFiles, type DatabaseFiles, installVfs, openDatabaseFiles } from './read-only-vfs.js'
-import { compareSchemas, compareSettings, type SchemaChange } from './schema-changes.js'
-import { connect, explaining } from './sql.js'
-import { type Rows, STATE } from './state-paths.js'
-import { compareTables, type TableChange } from './table-changes.js'
-import { SIDES, type Side } from './table-pair.js'
+} from './library-changes.ts'
+import { closeDatabaseFiles, type DatabaseFiles, installVfs, openDatabaseFiles } from './read-only-vfs.ts'
+import { compareSchemas, compareSettings, type SchemaChange } from './schema-changes.ts'
+import { connect, explaining } from './sql.ts'
+import { type Rows, STATE } from './state-paths.ts'
+import { compareTables, type TableChange } from './table-changes.ts'
+import { SIDES, type Side } from './table-pair.ts'
 
 export type { FileChange }
 

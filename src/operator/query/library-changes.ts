@@ -4,13 +4,13 @@
  */
 import fs from 'node:fs'
 import { join } from 'node:path'
-import { SCHEDULE_FOLDER } from '../../base/model/jobs.js'
-import { KeyFiles } from '../../sdk/node/key-files.js'
-import { Store } from '../../sdk/node/state.js'
-import { countMigrations } from '../../sdk/node/state-files.js'
-import { Tree } from '../../sdk/node/tree.js'
-import { checkLinks, locate } from './state-paths.js'
-import type { Counts, Side } from './table-pair.js'
+import { SCHEDULE_FOLDER } from '../../base/model/jobs.ts'
+import { KeyFiles } from '../../sdk/node/key-files.ts'
+import { Store } from '../../sdk/node/state.ts'
+import { countMigrations } from '../../sdk/node/state-files.ts'
+import { Tree } from '../../sdk/node/tree.ts'
+import { checkLinks, locate } from './state-paths.ts'
+import type { Counts, Side } from './table-pair.ts'
 
 export interface FileChange {
   path: string

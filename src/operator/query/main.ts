@@ -9,12 +9,12 @@
  */
 import fs from 'node:fs'
 import { constants, setPriority } from 'node:os'
-import { messageOf } from '../../base/util/thrown.js'
-import { type Cell, DEFAULT_DATABASE, type QueryEnd, type QueryHead, type QueryRequest } from '../admin-api/query.js'
-import { type FileChange, listChanges } from './changes.js'
-import { listFiles, listJobs, listKeys, listPaths } from './lists.js'
-import { runSql } from './sql.js'
-import type { Rows } from './state-paths.js'
+import { messageOf } from '../../base/util/thrown.ts'
+import { type Cell, DEFAULT_DATABASE, type QueryEnd, type QueryHead, type QueryRequest } from '../admin-api/query.ts'
+import { type FileChange, listChanges } from './changes.ts'
+import { listFiles, listJobs, listKeys, listPaths } from './lists.ts'
+import { runSql } from './sql.ts'
+import type { Rows } from './state-paths.ts'
 
 export interface QueryJob extends QueryRequest {
   seq: number

@@ -7,7 +7,7 @@
  */
 import fs from 'node:fs'
 import type { Sqlite3Static } from '@sqlite.org/sqlite-wasm'
-import { locate } from './state-paths.js'
+import { locate } from './state-paths.ts'
 
 export const VFS = 'agreed-state'
 const NAME_BYTES_MAX = 512

@@ -6,10 +6,10 @@
  * comparison of rows has found and reported. Any others are shown as they are written.
  */
 import type { Database } from '@sqlite.org/sqlite-wasm'
-import { fold, has } from './sql-names.js'
-import { splitClauses, type Token, textOf, tokenize } from './sql-tokens.js'
-import type { TableChange } from './table-changes.js'
-import { type Counts, SIDES } from './table-pair.js'
+import { fold, has } from './sql-names.ts'
+import { splitClauses, type Token, textOf, tokenize } from './sql-tokens.ts'
+import type { TableChange } from './table-changes.ts'
+import { type Counts, SIDES } from './table-pair.ts'
 
 /** One of the counts is 1. */
 export interface SchemaChange extends Counts {

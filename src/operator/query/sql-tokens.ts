@@ -1,5 +1,5 @@
 /** Splits the SQL of a definition, so that two can be compared apart from their layout. */
-import { fold } from './sql-names.js'
+import { fold } from './sql-names.ts'
 
 export interface Token {
   /** Without the quotes and case of a name or keyword. */

@@ -4,10 +4,10 @@
  */
 import { isUtf8 } from 'node:buffer'
 import initSqlite, { type Database, type PreparedStatement, type Sqlite3Static } from '@sqlite.org/sqlite-wasm'
-import { messageOf } from '../../base/util/thrown.js'
-import type { Cell } from '../admin-api/query.js'
-import { installVfs, openDatabaseFiles, VFS } from './read-only-vfs.js'
-import type { Rows } from './state-paths.js'
+import { messageOf } from '../../base/util/thrown.ts'
+import type { Cell } from '../admin-api/query.ts'
+import { installVfs, openDatabaseFiles, VFS } from './read-only-vfs.ts'
+import type { Rows } from './state-paths.ts'
 
 /** SQLite looks whether the node still runs after this many steps of a statement. */
 const STEPS_PER_CHECK = 1_000_000

@@ -4,8 +4,8 @@
  */
 import fs from 'node:fs'
 import { join, resolve, sep } from 'node:path'
-import { isAbsence } from '../../base/util/files.js'
-import type { Cell } from '../admin-api/query.js'
+import { isAbsence } from '../../base/util/files.ts'
+import type { Cell } from '../admin-api/query.ts'
 
 export const STATE = 'state'
 

@@ -1,9 +1,9 @@
 /** Lists the tables that differ between two versions of a database, which are attached as `before` and `after`. */
 import type { Database } from '@sqlite.org/sqlite-wasm'
-import { messageOf } from '../../base/util/thrown.js'
-import { explaining } from './sql.js'
-import { fold, has } from './sql-names.js'
-import { type RowChanges, readTable, TablePair } from './table-pair.js'
+import { messageOf } from '../../base/util/thrown.ts'
+import { explaining } from './sql.ts'
+import { fold, has } from './sql-names.ts'
+import { type RowChanges, readTable, TablePair } from './table-pair.ts'
 
 export interface TableChange extends RowChanges {
   table: string

@@ -13,7 +13,7 @@
  * - SQLite does the work, so a table with a key need not fit into memory.
  */
 import type { Database } from '@sqlite.org/sqlite-wasm'
-import { fold, has, quote } from './sql-names.js'
+import { fold, has, quote } from './sql-names.ts'
 
 export const SIDES = ['before', 'after'] as const
 export type Side = (typeof SIDES)[number]

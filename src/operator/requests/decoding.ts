@@ -6,9 +6,9 @@ import { isUtf8 } from 'node:buffer'
 import { unescape as decodePercent } from 'node:querystring'
 import { brotliDecompressSync, unzipSync } from 'node:zlib'
 import { deserialize } from 'bson'
-import { isSimpleBson } from '../../base/codec/structure.js'
-import { formatBytes } from '../../base/util/format.js'
-import { parseJson } from '../../base/util/json.js'
+import { isSimpleBson } from '../../base/codec/structure.ts'
+import { formatBytes } from '../../base/util/format.ts'
+import { parseJson } from '../../base/util/json.ts'
 
 /** Escapes and fields beyond these limits stay encoded. */
 const LIMITS = { headBytes: 64 * 1024, escapedLength: 1024 * 1024, fields: 1000 }

@@ -4,11 +4,11 @@
  * An error may quote a user's text. A head counts only with the ledger's own hash, which no input of it can hold.
  */
 
-import type { Ledger } from '../../base/model/index.js'
-import { CLOCK_KEY } from '../../base/model/jobs.js'
-import { workOf } from '../../base/model/retry.js'
-import type { LoggedLine } from '../admin-api/request-list.js'
-import type { Pair } from './pairs.js'
+import type { Ledger } from '../../base/model/index.ts'
+import { CLOCK_KEY } from '../../base/model/jobs.ts'
+import { workOf } from '../../base/model/retry.ts'
+import type { LoggedLine } from '../admin-api/request-list.ts'
+import type { Pair } from './pairs.ts'
 
 /** The other heads are those of jobs, migrations and `onLedger`. */
 const REQUEST_HEAD = /^\S+Z request (?:([\w-]{1,64}) )?'.*' of user ([0-9a-f]{64}) failed in ledger [0-9a-f]{64}:$/

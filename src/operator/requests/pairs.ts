@@ -4,14 +4,14 @@
  * A frame, which the node makes of a signed request and a client of an unsigned one, is answered by the frame with its
  * id (protocols/messages.md). Anything else has no id, and gets all that remains of its user's output.
  */
-import { isFrame, NO_ID, splitFrames } from '../../base/codec/frames.js'
-import { inputMessageOf, splitOutput } from '../../base/codec/index.js'
-import { decodeRequestBatch } from '../../base/codec/request-batch.js'
-import { RequestFrames } from '../../base/codec/request-frames.js'
-import type { ConsensusConfig, Ledger, LedgerInput, PublicKey, UserOutput } from '../../base/model/index.js'
-import { isBatch, isSigned } from '../../base/model/inputs/index.js'
-import { CLOCK_KEY } from '../../base/model/jobs.js'
-import { workOf } from '../../base/model/retry.js'
+import { isFrame, NO_ID, splitFrames } from '../../base/codec/frames.ts'
+import { inputMessageOf, splitOutput } from '../../base/codec/index.ts'
+import { decodeRequestBatch } from '../../base/codec/request-batch.ts'
+import { RequestFrames } from '../../base/codec/request-frames.ts'
+import type { ConsensusConfig, Ledger, LedgerInput, PublicKey, UserOutput } from '../../base/model/index.ts'
+import { isBatch, isSigned } from '../../base/model/inputs/index.ts'
+import { CLOCK_KEY } from '../../base/model/jobs.ts'
+import { workOf } from '../../base/model/retry.ts'
 
 export type Interface = Pick<ConsensusConfig, 'interface'>
 

@@ -1,14 +1,14 @@
 /** Turns one ledger into rows of the list of requests, and filters them. Stores and exported files both go through here. */
 
-import { EMPTY_OUTPUTS_ROOT } from '../../base/codec/index.js'
-import type { Ledger } from '../../base/model/index.js'
-import { hasEffect } from '../../base/model/retry.js'
-import type { Outcome } from '../../storage/ledger/index.js'
-import { isoTime } from '../../storage/ledger/views.js'
-import type { LoggedLine, RequestFilter, RequestOutcome, RequestRow, RequestText } from '../admin-api/request-list.js'
-import { createInflateBudget, decodeMessage, type InflateBudget, isText, unescapeForm } from './decoding.js'
-import { assignLines } from './logged-lines.js'
-import { type Interface, type Pair, pairRequests } from './pairs.js'
+import { EMPTY_OUTPUTS_ROOT } from '../../base/codec/index.ts'
+import type { Ledger } from '../../base/model/index.ts'
+import { hasEffect } from '../../base/model/retry.ts'
+import type { Outcome } from '../../storage/ledger/index.ts'
+import { isoTime } from '../../storage/ledger/views.ts'
+import type { LoggedLine, RequestFilter, RequestOutcome, RequestRow, RequestText } from '../admin-api/request-list.ts'
+import { createInflateBudget, decodeMessage, type InflateBudget, isText, unescapeForm } from './decoding.ts'
+import { assignLines } from './logged-lines.ts'
+import { type Interface, type Pair, pairRequests } from './pairs.ts'
 
 const LINES = { listed: 60, length: 400 }
 /** Libraries answer a line with `error: `, and the http adapter begins with the status. */

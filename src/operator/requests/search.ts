@@ -1,16 +1,16 @@
 /** Finds users' requests in a node's kept ledgers, or in an exported file. Both read each ledger that ran inputs. */
 
-import { LedgerLogs } from '../../base/logs/index.js'
-import type { Ledger } from '../../base/model/index.js'
-import { CLOCK_KEY } from '../../base/model/jobs.js'
-import { workOf } from '../../base/model/retry.js'
-import { contractPaths } from '../../config/index.js'
-import { type SharedLedgers, visitBusy } from '../../storage/ledger/index.js'
-import { IntegrationStore } from '../../users/integrations/store.js'
-import { REQUESTS_LISTED, type RequestRow, type RequestSearch, type RequestsFound } from '../admin-api/request-list.js'
-import type { ArchiveSource } from '../backup/archive.js'
-import { type ReadOptions, readExportedLedgers } from '../backup/ledger-file.js'
-import type { ExecutedLedger } from './rows.js'
+import { LedgerLogs } from '../../base/logs/index.ts'
+import type { Ledger } from '../../base/model/index.ts'
+import { CLOCK_KEY } from '../../base/model/jobs.ts'
+import { workOf } from '../../base/model/retry.ts'
+import { contractPaths } from '../../config/index.ts'
+import { type SharedLedgers, visitBusy } from '../../storage/ledger/index.ts'
+import { IntegrationStore } from '../../users/integrations/store.ts'
+import { REQUESTS_LISTED, type RequestRow, type RequestSearch, type RequestsFound } from '../admin-api/request-list.ts'
+import type { ArchiveSource } from '../backup/archive.ts'
+import { type ReadOptions, readExportedLedgers } from '../backup/ledger-file.ts'
+import type { ExecutedLedger } from './rows.ts'
 
 /** One search reads no more than this, so that its caller can give up, and a long history cannot occupy the node. */
 const SEARCHED = { bytes: 8 * 1024 * 1024, ms: 2000 }
@@ -18,7 +18,7 @@ const SEARCHED = { bytes: 8 * 1024 * 1024, ms: 2000 }
 const ANSWER = { textLength: 4096, length: 2 * 1024 * 1024 }
 
 /** The decoders bring the library for BSON, which would cost every node memory and time at its start. */
-const loadRows = () => import('./rows.js')
+const loadRows = () => import('./rows.ts')
 
 /** @param dir the node's directory, which has the contract's logs */
 export async function searchRequests(store: SharedLedgers, dir: string, search: RequestSearch): Promise<RequestsFound> {

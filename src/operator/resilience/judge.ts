@@ -10,10 +10,10 @@
  * needs the second answer to be bad, and a promise needs the first to be good.
  */
 
-import type { PublicKey } from '../../base/model/index.js'
-import { quorumOf } from '../../consensus/quorum.js'
-import type { RelayUse } from '../../network/index.js'
-import type { Resilience } from '../admin-api/index.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { quorumOf } from '../../consensus/quorum.ts'
+import type { RelayUse } from '../../network/index.ts'
+import type { Resilience } from '../admin-api/index.ts'
 
 /** What a node says about its links to the validators. Those that it does not mention are direct. */
 export interface LinkReport {

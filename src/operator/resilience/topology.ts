@@ -1,12 +1,12 @@
 /** Draws the map that judge.ts needs from what a running node sees, and from what its peers have reported. */
 
-import type { PublicKey } from '../../base/model/index.js'
-import type { Clock } from '../../engine/api/data.js'
-import type { PeerInfo, RelayUse } from '../../network/index.js'
-import type { Resilience } from '../admin-api/index.js'
-import { HEARD_MS, Voters, type VotersView } from '../diagnosis/voters.js'
-import { type NodeView, quorumNeeded } from '../node-view.js'
-import { type Evidence, judgeNetwork, type LinkReport, listInTouch, type NetworkMap } from './judge.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import type { Clock } from '../../engine/api/data.ts'
+import type { PeerInfo, RelayUse } from '../../network/index.ts'
+import type { Resilience } from '../admin-api/index.ts'
+import { HEARD_MS, Voters, type VotersView } from '../diagnosis/voters.ts'
+import { type NodeView, quorumNeeded } from '../node-view.ts'
+import { type Evidence, judgeNetwork, type LinkReport, listInTouch, type NetworkMap } from './judge.ts'
 
 export type TopologyView = VotersView & Pick<NodeView, 'config' | 'guests'> & { clock?: Clock }
 

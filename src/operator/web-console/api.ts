@@ -5,11 +5,11 @@
  */
 import type { IncomingMessage } from 'node:http'
 import type { Logger } from 'pino'
-import { readBody } from '../admin-api/server.js'
-import { CHANGES, findRead } from './operations.js'
-import { isFromOtherOrigin } from './origin.js'
-import { LINK_MS, SESSION_MS, Tokens } from './sessions.js'
-import type { ConsoleSource, Snapshot } from './types.js'
+import { readBody } from '../admin-api/server.ts'
+import { CHANGES, findRead } from './operations.ts'
+import { isFromOtherOrigin } from './origin.ts'
+import { LINK_MS, SESSION_MS, Tokens } from './sessions.ts'
+import type { ConsoleSource, Snapshot } from './types.ts'
 
 export class ConsoleError extends Error {
   constructor(

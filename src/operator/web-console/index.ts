@@ -1,3 +1,3 @@
 /** The node's HTTP port, with the console and the metrics. See docs/monitoring.md, "Who may see what". */
-export { type ConsoleServer, openConsoleServer } from './server.js'
-export type * from './types.js'
+export { type ConsoleServer, openConsoleServer } from './server.ts'
+export type * from './types.ts'

@@ -3,9 +3,9 @@
  * No path or body is passed on to the admin API, so a route or an option that is added there does not appear here.
  */
 import * as v from 'valibot'
-import { LOG_FILES, type LogSource } from '../../base/logs/index.js'
-import { orElse } from '../../base/util/thrown.js'
-import { AdminError } from '../admin-api/errors.js'
+import { LOG_FILES, type LogSource } from '../../base/logs/index.ts'
+import { orElse } from '../../base/util/thrown.ts'
+import { AdminError } from '../admin-api/errors.ts'
 import {
   FIELDS,
   parseBody,
@@ -13,9 +13,9 @@ import {
   REQUEST_SEARCH,
   SETTING_APPROVAL,
   VALIDATOR_APPROVALS
-} from '../admin-api/requests.js'
-import { getLedger } from '../admin-api/routes.js'
-import type { ConsoleSource } from './types.js'
+} from '../admin-api/requests.ts'
+import { getLedger } from '../admin-api/routes.ts'
+import type { ConsoleSource } from './types.ts'
 
 type Read = (source: ConsoleSource) => unknown
 type Change = (source: ConsoleSource, body: unknown, signal: AbortSignal) => unknown

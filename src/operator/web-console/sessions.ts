@@ -2,7 +2,7 @@
  * The bearer tokens of the web console. `ConsoleApi` keeps one set for one-time sign-in links, and one for sessions.
  */
 import { createHash, randomBytes } from 'node:crypto'
-import { BoundedMap } from '../../base/util/collections/index.js'
+import { BoundedMap } from '../../base/util/collections/index.ts'
 
 export const LINK_MS = 10 * 60_000
 export const SESSION_MS = 12 * 3600_000

@@ -3,10 +3,10 @@
  * needs a session.
  */
 
-import type { LogEntry, LogSource } from '../../base/logs/index.js'
-import type { ConfigApproval, ConfigNumber, Hash, PublicKey } from '../../base/model/index.js'
-import type { ShownChange } from '../../base/util/data-change-words.js'
-import type { Cause, PublicCondition } from '../admin-api/conditions.js'
+import type { LogEntry, LogSource } from '../../base/logs/index.ts'
+import type { ConfigApproval, ConfigNumber, Hash, PublicKey } from '../../base/model/index.ts'
+import type { ShownChange } from '../../base/util/data-change-words.ts'
+import type { Cause, PublicCondition } from '../admin-api/conditions.ts'
 import type {
   Absentee,
   AdminSource,
@@ -16,7 +16,7 @@ import type {
   NodeStatus,
   PeerRow,
   PendingChangeView
-} from '../admin-api/index.js'
+} from '../admin-api/index.ts'
 
 /** A validator's part in a ledger. Without its proposal in the ledger, it is `late` if connected and `absent` if not. */
 export type Participation = 'included' | 'late' | 'absent'

@@ -1,6 +1,6 @@
 // The public types and limits of the contract library for Node.js. The manual's reference is generated from these
 // comments.
-import type { FileAnswer } from './file-answer.js'
+import type { FileAnswer } from './file-answer.ts'
 
 /**
  * The library keeps a ledger within these limits, so that only the request that would exceed one fails, and not the whole

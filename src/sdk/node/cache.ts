@@ -1,5 +1,5 @@
-import type { Link } from './db/link.js'
-import type { KeyFiles } from './key-files.js'
+import type { Link } from './db/link.ts'
+import type { KeyFiles } from './key-files.ts'
 
 /**
  * What a resident program, which serves many executions in one process, keeps from one to the next. Consecutive reads

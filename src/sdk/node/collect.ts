@@ -9,11 +9,11 @@
  * for the value: the others may have returned, and nobody hears an observer. So each node forwards the decided values
  * (`copy`) before it returns.
  */
-import { Agreement, type AgreementOptions } from './agreement.js'
-import { limits, Refusal } from './api.js'
-import { loadBuiltin } from './builtins.js'
-import { isWellFormed } from './exact-json.js'
-import { hasHugeNumber, isTooDeep, parseJson } from './json.js'
+import { Agreement, type AgreementOptions } from './agreement.ts'
+import { limits, Refusal } from './api.ts'
+import { loadBuiltin } from './builtins.ts'
+import { isWellFormed } from './exact-json.ts'
+import { hasHugeNumber, isTooDeep, parseJson } from './json.ts'
 
 /** The contract's verdict on a validator's value. */
 type Accept = (json: string, node: string) => boolean

@@ -6,10 +6,10 @@
  * counters and version with values that depend on nothing local. The pages that changed in a large file are handed to
  * the node instead of being written here (write-ahead-log.ts). protocols/key-value.md has the rules.
  */
-import { fs } from './builtins.js'
-import { type Connection, connect, FILE, NAME } from './sqlite-driver.js'
-import { isThere } from './state-files.js'
-import { clearUnusedInFile } from './unused-bytes.js'
+import { fs } from './builtins.ts'
+import { type Connection, connect, FILE, NAME } from './sqlite-driver.ts'
+import { isThere } from './state-files.ts'
+import { clearUnusedInFile } from './unused-bytes.ts'
 import {
   beginLog,
   discardLog,
@@ -19,8 +19,8 @@ import {
   readHeader,
   readLog,
   removeLog
-} from './write-ahead-log.js'
-import { encodeWrites, type Writes } from './write-frame.js'
+} from './write-ahead-log.ts'
+import { encodeWrites, type Writes } from './write-frame.ts'
 
 /** The header counts the file's changes in both places. */
 const COUNTER_OFFSETS = [24, 92] as const

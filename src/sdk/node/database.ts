@@ -8,14 +8,14 @@
  * - db/plan.ts: classifies each statement before SQLite runs it.
  * - database-file.ts: keeps the file's bytes identical on all nodes.
  */
-import type { Database } from './api.js'
-import type { Cache } from './cache.js'
-import { DatabaseFile } from './database-file.js'
-import { Handle } from './db/handle.js'
-import { Link } from './db/link.js'
-import { checkForeignKeys, DbSession } from './db/session.js'
-import { connect } from './sqlite-driver.js'
-import type { Writes } from './write-frame.js'
+import type { Database } from './api.ts'
+import type { Cache } from './cache.ts'
+import { DatabaseFile } from './database-file.ts'
+import { Handle } from './db/handle.ts'
+import { Link } from './db/link.ts'
+import { checkForeignKeys, DbSession } from './db/session.ts'
+import { connect } from './sqlite-driver.ts'
+import type { Writes } from './write-frame.ts'
 
 /** One transaction, with a savepoint for each request. It begins when the contract first asks for the database. */
 export class Transaction {

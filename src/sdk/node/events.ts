@@ -1,6 +1,6 @@
-import { limits, Refusal } from './api.js'
-import { toJson } from './exact-json.js'
-import { isTooDeep } from './json.js'
+import { limits, Refusal } from './api.ts'
+import { toJson } from './exact-json.ts'
+import { isTooDeep } from './json.ts'
 
 const TOPIC = /^[\w./:-]{1,200}$/
 const KEY = /^[0-9a-fA-F]{64}$/

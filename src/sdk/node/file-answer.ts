@@ -1,5 +1,5 @@
-import { loadBuiltin } from './builtins.js'
-import { contents, type FileContent } from './file-content.js'
+import { loadBuiltin } from './builtins.ts'
+import { contents, type FileContent } from './file-content.ts'
 
 /** Return this from a read, and HTTP serves it as a file. All other callers get its name, type and size as JSON. */
 export class FileAnswer {

@@ -1,6 +1,6 @@
-import { Refusal } from './api.js'
-import { fs } from './builtins.js'
-import { isThere } from './state-files.js'
+import { Refusal } from './api.ts'
+import { fs } from './builtins.ts'
+import { isThere } from './state-files.ts'
 
 const DIR = 'state/hp-files'
 

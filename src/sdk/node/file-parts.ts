@@ -3,10 +3,10 @@
  * for one byte range (a "part question"). Without that prefix, the answer is only the file's name, type and size.
  * protocols/files.md has the format.
  */
-import { toJson } from './exact-json.js'
-import type { FileAnswer } from './file-answer.js'
-import { contents, type FileContent } from './file-content.js'
-import { encode } from './framing.js'
+import { toJson } from './exact-json.ts'
+import type { FileAnswer } from './file-answer.ts'
+import { contents, type FileContent } from './file-content.ts'
+import { encode } from './framing.ts'
 
 /** The most that one read gives of a file. */
 const PART_BYTES_MAX = 4 * 1024 * 1024

@@ -2,10 +2,10 @@
  * `ledger.files`: the files that users have uploaded. Each is stored in the state as blocks of 1 MiB, and a JSON record
  * that exists once the upload is complete. uploads.ts fills them, and protocols/files.md has the format.
  */
-import { type Files, Refusal, type UploadedFile } from './api.js'
-import { FileAnswer } from './file-answer.js'
-import { contents } from './file-content.js'
-import type { FileDisk } from './file-disk.js'
+import { type Files, Refusal, type UploadedFile } from './api.ts'
+import { FileAnswer } from './file-answer.ts'
+import { contents } from './file-content.ts'
+import type { FileDisk } from './file-disk.ts'
 
 /** Blocks let a range be read, or a piece be appended, without reading or hashing the whole file. */
 const BLOCK_BYTES = 1024 * 1024

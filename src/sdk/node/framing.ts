@@ -3,8 +3,8 @@
  * for each user. A message in it is either a plain line, or a frame: the byte 0x1E, an id, a kind, an escaped payload
  * and a line end. The answer to a frame carries the same id. protocols/messages.md has the format.
  */
-import { Refusal } from './api.js'
-import { isWellFormed, toJson } from './exact-json.js'
+import { Refusal } from './api.ts'
+import { isWellFormed, toJson } from './exact-json.ts'
 
 /** The framing holds bytes in latin1 strings, one character for each byte. */
 export interface Message {

@@ -1,7 +1,7 @@
 /** Lets the test harness run a program's own copy of the library, which may lie in a bundle. */
-import { EDITION } from './edition.js'
-import { type Contract, Execution, type Job } from './execution.js'
-import { Tree } from './tree.js'
+import { EDITION } from './edition.ts'
+import { type Contract, Execution, type Job } from './execution.ts'
+import { Tree } from './tree.ts'
 
 export type Parts = Omit<Contract, 'tree'>
 

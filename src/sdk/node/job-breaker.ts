@@ -5,8 +5,8 @@
  *
  * See "Pausing a faulty function" in protocols/jobs.md.
  */
-import { marks } from './marks.js'
-import type { Store } from './state.js'
+import { marks } from './marks.ts'
+import type { Store } from './state.ts'
 
 const PAUSE = 60
 

@@ -5,7 +5,7 @@
  * Anybody can send a tick. Of several estimates the lowest counts, so a false one beside an honest one cannot slow the
  * jobs down. See "Pace" in protocols/jobs.md.
  */
-import { marks, numberOf } from './marks.js'
+import { marks, numberOf } from './marks.ts'
 
 /** A run's share of a ledger counts in these parts. */
 const WHOLE = 10_000

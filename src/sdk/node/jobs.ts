@@ -17,15 +17,15 @@
  * - Jobs cannot keep each other due for ever, so requests get their turn.
  * - The libraries for Python and Go write the same bytes, except that Go has no shorter pauses for the party line.
  */
-import { type Job, type Ledger, limits, Refusal, type Schedule, type ServeOptions } from './api.js'
-import { countFault, pausedUntil, pauseUntil } from './job-breaker.js'
-import { JobPace } from './job-pace.js'
-import { KeyFiles } from './key-files.js'
-import { marks } from './marks.js'
-import type { CallOutcome } from './party.js'
-import { Store } from './state.js'
-import { isThere } from './state-files.js'
-import { Tree } from './tree.js'
+import { type Job, type Ledger, limits, Refusal, type Schedule, type ServeOptions } from './api.ts'
+import { countFault, pausedUntil, pauseUntil } from './job-breaker.ts'
+import { JobPace } from './job-pace.ts'
+import { KeyFiles } from './key-files.ts'
+import { marks } from './marks.ts'
+import type { CallOutcome } from './party.ts'
+import { Store } from './state.ts'
+import { isThere } from './state-files.ts'
+import { Tree } from './tree.ts'
 
 const NAME = /^[\w./:-]{1,200}$/
 /** The shortest interval, and the pause after an error. */

@@ -3,10 +3,10 @@
  * handy for writing an initial state by hand. Such a file takes precedence over the tree (tree.ts), until a ledger has
  * moved its value there and deleted it.
  */
-import { fs } from './builtins.js'
-import { parseJson } from './json.js'
-import { storedKeyOf, toBytes, toTextOrNull } from './lines.js'
-import { listIfThere } from './state-files.js'
+import { fs } from './builtins.ts'
+import { parseJson } from './json.ts'
+import { storedKeyOf, toBytes, toTextOrNull } from './lines.ts'
+import { listIfThere } from './state-files.ts'
 
 const DIR = 'state/kv'
 /** One ledger moves no more than this, so that it stays well within its time. */

@@ -8,7 +8,7 @@
  * Further marks pause the request's time budget during a wait, and say that the requests are over. protocols/retries.md
  * has the format, and protocols/jobs.md that of the marks for scheduled jobs.
  */
-import { fs } from './builtins.js'
+import { fs } from './builtins.ts'
 
 /** What a node that gives requests a budget says about an execution. */
 export interface BudgetFacts {

@@ -4,8 +4,8 @@
  * A validator reports the range (`low`, `high`) that is left of its numbers without as many at each end as there may be
  * faulty validators. So an honest range lies between honest numbers, and backs any number within it.
  */
-import { Agreement } from './agreement.js'
-import { Refusal } from './api.js'
+import { Agreement } from './agreement.ts'
+import { Refusal } from './api.ts'
 
 const middleOf = (sorted: number[]): number | undefined => sorted[(sorted.length - 1) >> 1]
 

@@ -13,11 +13,11 @@
  * - Older libraries keep only the checksums. A fingerprint counts only beside the checksum with which it was written.
  * - A step that ran under a library without checksums gets the one that it has now.
  */
-import type { ServeOptions } from './api.js'
-import { fs, loadBuiltin } from './builtins.js'
-import { readIfThere } from './state-files.js'
-import { haveOneMaker } from './step-maker.js'
-import { listEarlierTexts, outlineStep } from './step-outline.js'
+import type { ServeOptions } from './api.ts'
+import { fs, loadBuiltin } from './builtins.ts'
+import { readIfThere } from './state-files.ts'
+import { haveOneMaker } from './step-maker.ts'
+import { listEarlierTexts, outlineStep } from './step-outline.ts'
 
 type Steps = NonNullable<ServeOptions['migrations']>
 

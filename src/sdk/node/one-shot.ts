@@ -3,11 +3,11 @@
  * descriptors: a pair for each user, and the pair `npl` for the party line. protocols/contract.md has the format.
  */
 import type { Socket } from 'node:net'
-import { fs, loadBuiltin } from './builtins.js'
-import { type Contract, Execution, type Facts } from './execution.js'
-import { EVENTS } from './outputs.js'
-import type { Line, Listener } from './party.js'
-import { watchLeftovers } from './unfinished.js'
+import { fs, loadBuiltin } from './builtins.ts'
+import { type Contract, Execution, type Facts } from './execution.ts'
+import { EVENTS } from './outputs.ts'
+import type { Line, Listener } from './party.ts'
+import { watchLeftovers } from './unfinished.ts'
 
 export interface FdList extends Facts {
   events?: number

@@ -1,4 +1,4 @@
-import { limits } from './api.js'
+import { limits } from './api.ts'
 
 /** The events are kept like the output of a user with this name. */
 export const EVENTS = 'events'

@@ -6,7 +6,7 @@
  * The record is part of the result. It must therefore hold nothing in which nodes with equal states and answers differ,
  * such as who was silent, and it must never cost a request its room in the outputs.
  */
-import { parseJson } from './json.js'
+import { parseJson } from './json.ts'
 
 /** A median, each validator's JSON text or null, or the text of a refusal. */
 export type Entry = number | (string | null)[] | string

@@ -10,15 +10,15 @@
  * `collect` and `median` end alike on all nodes, so they are recorded (party-record.ts). In a replay, a call that is in
  * the record sends nothing, and ignores this node's value.
  */
-import type { Agreement, AgreementOptions } from './agreement.js'
-import { type CollectOptions, limits, type PartyLine, Refusal } from './api.js'
-import { Collect, checkRecordedSet } from './collect.js'
-import { parseExact, toJson } from './exact-json.js'
-import { parseJson } from './json.js'
-import { marks } from './marks.js'
-import { checkRecordedNumber, Median } from './median.js'
-import { decodeRecord, type Entry, encodeRecord } from './party-record.js'
-import { runningNow, setRunningTimeout } from './running-clock.js'
+import type { Agreement, AgreementOptions } from './agreement.ts'
+import { type CollectOptions, limits, type PartyLine, Refusal } from './api.ts'
+import { Collect, checkRecordedSet } from './collect.ts'
+import { parseExact, toJson } from './exact-json.ts'
+import { parseJson } from './json.ts'
+import { marks } from './marks.ts'
+import { checkRecordedNumber, Median } from './median.ts'
+import { decodeRecord, type Entry, encodeRecord } from './party-record.ts'
+import { runningNow, setRunningTimeout } from './running-clock.ts'
 
 export type Listener = (node: string, message: Buffer) => void
 

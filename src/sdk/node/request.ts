@@ -1,8 +1,8 @@
 /** Builds the `Request` object that a handler gets, and refuses messages that would be misread as text or JSON. */
-import { Refusal, type Request } from './api.js'
-import { loadBuiltin } from './builtins.js'
-import { parseRequest } from './exact-json.js'
-import { hasHugeNumber, isTooDeep } from './json.js'
+import { Refusal, type Request } from './api.ts'
+import { loadBuiltin } from './builtins.ts'
+import { parseRequest } from './exact-json.ts'
+import { hasHugeNumber, isTooDeep } from './json.ts'
 
 const { isUtf8 } = loadBuiltin('node:buffer')
 const NOT_UTF8 = 'the message is not UTF-8'

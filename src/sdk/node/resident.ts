@@ -7,17 +7,17 @@
  * protocols/resident.md has the format.
  */
 import type { Socket } from 'node:net'
-import { fs, loadBuiltin } from './builtins.js'
-import type { Cache } from './cache.js'
-import { type Contract, Execution, type Facts } from './execution.js'
-import { running } from './ledger-secrets.js'
-import { toText } from './lines.js'
-import { marks } from './marks.js'
-import { EVENTS } from './outputs.js'
-import type { Line, Listener } from './party.js'
-import { watchForLoops } from './stuck.js'
-import { watchLeftovers, whenIdle, withoutExit } from './unfinished.js'
-import type { Writes } from './write-frame.js'
+import { fs, loadBuiltin } from './builtins.ts'
+import type { Cache } from './cache.ts'
+import { type Contract, Execution, type Facts } from './execution.ts'
+import { running } from './ledger-secrets.ts'
+import { toText } from './lines.ts'
+import { marks } from './marks.ts'
+import { EVENTS } from './outputs.ts'
+import type { Line, Listener } from './party.ts'
+import { watchForLoops } from './stuck.ts'
+import { watchLeftovers, whenIdle, withoutExit } from './unfinished.ts'
+import type { Writes } from './write-frame.ts'
 
 interface Frame {
   kind: string

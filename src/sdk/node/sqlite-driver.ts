@@ -1,9 +1,9 @@
 /** Opens `ledger.db` with better-sqlite3 or `node:sqlite`. */
 import { createRequire } from 'node:module'
-import type { Statement } from './api.js'
-import { fs, loadBuiltin } from './builtins.js'
-import { isThere } from './state-files.js'
-import { isInWalMode, readHeader } from './write-ahead-log.js'
+import type { Statement } from './api.ts'
+import { fs, loadBuiltin } from './builtins.ts'
+import { isThere } from './state-files.ts'
+import { isInWalMode, readHeader } from './write-ahead-log.ts'
 
 export const NAME = 'db.sqlite'
 export const FILE = `state/${NAME}`

@@ -2,7 +2,7 @@
  * Reads the library's own files in the state. Only a missing file counts as empty. Any other error is thrown, so that a
  * damaged state is never mistaken for a new one.
  */
-import { fs } from './builtins.js'
+import { fs } from './builtins.ts'
 
 export const isThere = (path: string): boolean => fs.lstatSync(path, { throwIfNoEntry: false }) !== undefined
 

@@ -3,13 +3,13 @@
  * execution's changes in memory, the single files of key-files.ts, and the tree on disk (tree.ts). An undo log reverts
  * the changes of a failed request. Nothing is written before `save`, at the end of the ledger.
  */
-import { type Range, type RangeOptions, Refusal, type State } from './api.js'
-import type { Cache } from './cache.js'
-import { isWellFormed, parseStored, toStored } from './exact-json.js'
-import { hasHugeNumber } from './json.js'
-import { KeyFiles } from './key-files.js'
-import { bisect, keyOfLine, merge, PLAIN, storedKeyOf, textOfKey, toBytes, toTextOrNull } from './lines.js'
-import type { Tree } from './tree.js'
+import { type Range, type RangeOptions, Refusal, type State } from './api.ts'
+import type { Cache } from './cache.ts'
+import { isWellFormed, parseStored, toStored } from './exact-json.ts'
+import { hasHugeNumber } from './json.ts'
+import { KeyFiles } from './key-files.ts'
+import { bisect, keyOfLine, merge, PLAIN, storedKeyOf, textOfKey, toBytes, toTextOrNull } from './lines.ts'
+import type { Tree } from './tree.ts'
 
 const KEY_BYTES_MAX = 250
 const RANGE_LIMIT = 100

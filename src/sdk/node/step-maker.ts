@@ -2,7 +2,7 @@
  * Tells two closures of one function from two functions that are written alike. Their text is the same in both cases,
  * but only closures may do different things. The language does not say where a function stands, so the inspector is asked.
  */
-import { loadBuiltin } from './builtins.js'
+import { loadBuiltin } from './builtins.ts'
 
 const ASKED_STEP = 'hp-p2p asked step'
 

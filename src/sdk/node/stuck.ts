@@ -3,8 +3,8 @@
  * process and the author would otherwise not learn where it hung. A worker thread pauses the main thread through the
  * inspector to get that stack.
  */
-import { loadBuiltin } from './builtins.js'
-import { marks, STUCK_MS } from './marks.js'
+import { loadBuiltin } from './builtins.ts'
+import { marks, STUCK_MS } from './marks.ts'
 
 const POLL_MS = 100
 

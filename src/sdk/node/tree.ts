@@ -11,9 +11,9 @@
  * would rewrite a leaf for every deletion. A deletion therefore asks for a "purge": a pass over all keys that moves the
  * buffered lines into their leaves. Purges are spaced out, and each execution does a bounded part of one.
  */
-import { fs } from './builtins.js'
-import { bisect, bytesOf, keyOfLine, merge } from './lines.js'
-import { listIfThere, readIfThere } from './state-files.js'
+import { fs } from './builtins.ts'
+import { bisect, bytesOf, keyOfLine, merge } from './lines.ts'
+import { listIfThere, readIfThere } from './state-files.ts'
 
 const FORMAT = 'kv1'
 /** The store has this format from its first bigint or Buffer on. A library that would alter those does not know it. */

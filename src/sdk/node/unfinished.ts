@@ -3,8 +3,8 @@
  * or a timer left running. Without this, Node.js would exit with 0 as if the ledger had succeeded, or hang without
  * saying why.
  */
-import { fs } from './builtins.js'
-import { marks } from './marks.js'
+import { fs } from './builtins.ts'
+import { marks } from './marks.ts'
 
 /** Calls `then` when nothing is left that could run more code. Returns a function that cancels the call. */
 export function whenIdle(then: () => void): () => void {

@@ -8,7 +8,7 @@
  * `VACUUM` would remove both, but rewrites the whole file. By sqlite.org/fileformat2.html these bytes have no meaning,
  * and what is cleared depends only on the pages' own content, so all nodes still write the same file.
  */
-import { fs } from './builtins.js'
+import { fs } from './builtins.ts'
 
 /** The size of a b-tree page's header, by the page's first byte. */
 const B_TREE_HEAD_BYTES: Record<number, number> = { 2: 12, 5: 12, 10: 8, 13: 8 }

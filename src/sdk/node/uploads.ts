@@ -6,11 +6,11 @@
  * Unfinished uploads are listed in the state, where their number and size are bounded, and idle ones are evicted by the
  * ledger's time. protocols/files.md has the format.
  */
-import { limits, Refusal, type UploadedFile } from './api.js'
-import { loadBuiltin } from './builtins.js'
-import type { FileDisk } from './file-disk.js'
-import type { FileStore, StoredFile } from './files.js'
-import { toTextOrNull } from './lines.js'
+import { limits, Refusal, type UploadedFile } from './api.ts'
+import { loadBuiltin } from './builtins.ts'
+import type { FileDisk } from './file-disk.ts'
+import type { FileStore, StoredFile } from './files.ts'
+import { toTextOrNull } from './lines.ts'
 
 /** No text begins like this, because UTF-8 lacks the byte FF. */
 export const UPLOAD_MARK = '\xffhp-upload/1 '

@@ -4,9 +4,9 @@
  * library reads the changed pages from there, discards the log, and sends them to the node in a `write` frame.
  * protocols/key-value.md has the steps.
  */
-import { fs } from './builtins.js'
-import { collectPages, countIndexedFrames, INDEX_HEAD_BYTES, LOG_HEAD_BYTES, slotOf } from './committed-pages.js'
-import { clearUnusedInPages } from './unused-bytes.js'
+import { fs } from './builtins.ts'
+import { collectPages, countIndexedFrames, INDEX_HEAD_BYTES, LOG_HEAD_BYTES, slotOf } from './committed-pages.ts'
+import { clearUnusedInPages } from './unused-bytes.ts'
 
 /** A smaller file is read whole in less time than a log takes. */
 const FILE_BYTES_MIN = 1024 * 1024

@@ -1,5 +1,5 @@
 /** Encodes the frame `write`, which hands a database's changed pages to the node. protocols/key-value.md has the format. */
-import type { Pages } from './write-ahead-log.js'
+import type { Pages } from './write-ahead-log.ts'
 
 const PART_HEAD_BYTES = 12
 /** It must hold the largest page of SQLite, of 64 KiB, with its head. */

@@ -1,5 +1,5 @@
 // The public types of the test harness. The manual's reference is generated from these comments.
-import type { Ledger } from '../node/api.js'
+import type { Ledger } from '../node/api.ts'
 
 /** The options of `startNetwork`. */
 export interface TestOptions {

@@ -1,6 +1,6 @@
 /** Fetches a file from a contract as a node does, with one read for each part (protocols/files.md). */
 import { randomBytes } from 'node:crypto'
-import { parseAnswers, valueOrRefusal } from './messages.js'
+import { parseAnswers, valueOrRefusal } from './messages.ts'
 
 const PART_BYTES = 1024 * 1024
 

@@ -1,6 +1,6 @@
 /** The keys of the test harness's users. They follow from a name, so anybody can compute them: they are for tests only. */
 import { createHash, createPrivateKey, createPublicKey } from 'node:crypto'
-import type { TestUser } from './api.js'
+import type { TestUser } from './api.ts'
 
 /** The DER prefix of an ed25519 private key (RFC 8410). */
 const PKCS8_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex')

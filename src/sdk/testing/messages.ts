@@ -1,6 +1,6 @@
 /** A user's side of the framing (protocols/messages.md). Bytes are held in latin1 strings, as in the library. */
-import { parseExact, toJson } from '../node/exact-json.js'
-import { RECORD_HEAD } from '../node/party-record.js'
+import { parseExact, toJson } from '../node/exact-json.ts'
+import { RECORD_HEAD } from '../node/party-record.ts'
 
 export interface Answer {
   id: string

@@ -5,8 +5,8 @@
 import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import type { Execute, HarnessGlobals, Parts } from '../node/harness-hook.js'
-import { type Files, inFolders, type Place, readVariables } from './folders.js'
+import type { Execute, HarnessGlobals, Parts } from '../node/harness-hook.ts'
+import { type Files, inFolders, type Place, readVariables } from './folders.ts'
 
 export interface Program extends Place {
   execute: Execute

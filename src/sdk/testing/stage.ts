@@ -6,8 +6,8 @@
  * A `Part` is one validator's work, and its `Seat` holds its inbox and timers.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import type { Line, Listener } from '../node/party.js'
-import type { TestValidator } from './api.js'
+import type { Line, Listener } from '../node/party.ts'
+import type { TestValidator } from './api.ts'
 
 export interface Part<Result> {
   index: number

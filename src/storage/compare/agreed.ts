@@ -2,11 +2,11 @@
  * Explains how a local execution differs from the result that a ledger agreed on, as `hp-p2p replay` reports it. If the
  * agreed outputs or files are not on this node, it can only list what the local execution wrote.
  */
-import { outputsRootOf } from '../../base/codec/index.js'
-import type { AgreedResult, UserOutput } from '../../base/model/index.js'
-import { rootOf } from '../state/tree/tree.js'
-import { compareResults, describeComparison, describeItem } from './compare.js'
-import { ITEMS, LocalResult, type ResultParts } from './result.js'
+import { outputsRootOf } from '../../base/codec/index.ts'
+import type { AgreedResult, UserOutput } from '../../base/model/index.ts'
+import { rootOf } from '../state/tree/tree.ts'
+import { compareResults, describeComparison, describeItem } from './compare.ts'
+import { ITEMS, LocalResult, type ResultParts } from './result.ts'
 
 const LISTED_MAX = 8
 

@@ -7,11 +7,11 @@
  */
 
 import { isUtf8 } from 'node:buffer'
-import { EVENTS_KEY } from '../../base/model/reserved-keys.js'
-import { TIMES_FILE } from '../../base/model/times-file.js'
-import { BLOCK_BYTES } from '../state/disk/limits.js'
-import { CAUSES, type Cause, guessCause } from './causes.js'
-import { ITEMS, type Item, type Result } from './result.js'
+import { EVENTS_KEY } from '../../base/model/reserved-keys.ts'
+import { TIMES_FILE } from '../../base/model/times-file.ts'
+import { BLOCK_BYTES } from '../state/disk/limits.ts'
+import { CAUSES, type Cause, guessCause } from './causes.ts'
+import { ITEMS, type Item, type Result } from './result.ts'
 
 /** A comparison shows this many outputs, and as many other items. */
 const SHOWN_MAX = 2

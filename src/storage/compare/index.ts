@@ -1,7 +1,7 @@
 /** Describes how two results differ. */
 
-export { type AgreedContent, describeAgainstAgreed, listChanges } from './agreed.js'
-export { CAUSES, type Cause, USUAL_CAUSES } from './causes.js'
+export { type AgreedContent, describeAgainstAgreed, listChanges } from './agreed.ts'
+export { CAUSES, type Cause, USUAL_CAUSES } from './causes.ts'
 export {
   type Comparison,
   compareBytes,
@@ -9,5 +9,5 @@ export {
   type Difference,
   describeComparison,
   escapeText
-} from './compare.js'
-export { BLOCKS_MAX, CHANGES_MAX, ITEM_KINDS, ITEMS, LocalResult, type Result, type ResultParts } from './result.js'
+} from './compare.ts'
+export { BLOCKS_MAX, CHANGES_MAX, ITEM_KINDS, ITEMS, LocalResult, type Result, type ResultParts } from './result.ts'

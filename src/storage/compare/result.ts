@@ -4,13 +4,13 @@
  * one hash per item, an item's block hashes, and a block's bytes. `LocalResult` implements that for an execution on
  * this machine.
  */
-import { blake3Hex } from '../../base/crypto/index.js'
-import type { ConsensusConfig, Hash, UserOutput } from '../../base/model/index.js'
-import { ANSWERS_KEY } from '../../base/model/reserved-keys.js'
-import { BLOCK_BYTES } from '../state/disk/limits.js'
-import { BlockSource } from '../state/snapshot/source.js'
-import { changedBlocks, planChanges } from '../state/tree/changes.js'
-import { blockCount, blockHash, type DirNode, type FileNode, findNode } from '../state/tree/tree.js'
+import { blake3Hex } from '../../base/crypto/index.ts'
+import type { ConsensusConfig, Hash, UserOutput } from '../../base/model/index.ts'
+import { ANSWERS_KEY } from '../../base/model/reserved-keys.ts'
+import { BLOCK_BYTES } from '../state/disk/limits.ts'
+import { BlockSource } from '../state/snapshot/source.ts'
+import { changedBlocks, planChanges } from '../state/tree/changes.ts'
+import { blockCount, blockHash, type DirNode, type FileNode, findNode } from '../state/tree/tree.ts'
 
 /** A summary lists at most this many outputs, and as many changes of the state. */
 export const CHANGES_MAX = 1024

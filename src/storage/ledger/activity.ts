@@ -10,18 +10,18 @@
  * cannot serve as the index, because a value that is lost or was never fetched would look like an idle ledger.
  */
 
-import { EMPTY_OUTPUTS_ROOT, hasWork } from '../../base/codec/index.js'
-import { CHECKSUM_BYTES, checksumOf } from '../../base/crypto/index.js'
-import type { Hash, LedgerHeader } from '../../base/model/index.js'
-import { BoundedMap } from '../../base/util/collections/index.js'
-import type { LedgerLink } from './check.js'
-import { orNull } from './errors.js'
-import { KEYS } from './keys.js'
-import type { LedgerDb, WriteOp } from './leveldb/db.js'
-import type { KeptRange } from './ranges.js'
-import type { LedgerTable } from './records.js'
-import { RUN } from './runs.js'
-import { Run } from './scan.js'
+import { EMPTY_OUTPUTS_ROOT, hasWork } from '../../base/codec/index.ts'
+import { CHECKSUM_BYTES, checksumOf } from '../../base/crypto/index.ts'
+import type { Hash, LedgerHeader } from '../../base/model/index.ts'
+import { BoundedMap } from '../../base/util/collections/index.ts'
+import type { LedgerLink } from './check.ts'
+import { orNull } from './errors.ts'
+import { KEYS } from './keys.ts'
+import type { LedgerDb, WriteOp } from './leveldb/db.ts'
+import type { KeptRange } from './ranges.ts'
+import type { LedgerTable } from './records.ts'
+import { RUN } from './runs.ts'
+import { Run } from './scan.ts'
 
 export const BLOCK_LEDGERS = 1024
 const BLOCKS_CACHED = 2048

@@ -4,10 +4,10 @@
  * not begin to prune by such a value if that would cost it days of ledgers.
  */
 
-import type { History } from '../../base/model/history.js'
-import { DAY_MS, durationMs, spellOutAmbiguous } from '../../base/util/duration.js'
-import type { KeptLedgers } from './earlier.js'
-import { orNull } from './errors.js'
+import type { History } from '../../base/model/history.ts'
+import { DAY_MS, durationMs, spellOutAmbiguous } from '../../base/util/duration.ts'
+import type { KeptLedgers } from './earlier.ts'
+import { orNull } from './errors.ts'
 
 /** A store that prunes by this value has at most this many ledgers due, however long the node was stopped among them. */
 const DUE_MAX = 64

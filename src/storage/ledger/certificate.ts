@@ -1,8 +1,8 @@
-import { SIGNING_DOMAINS, signingBytes, voteBytes } from '../../base/codec/index.js'
-import { verifySignature } from '../../base/crypto/index.js'
-import type { Verify } from '../../base/crypto/keys.js'
-import type { Certificate, Hash, PublicKey } from '../../base/model/index.js'
-import { messageOf } from '../../base/util/thrown.js'
+import { SIGNING_DOMAINS, signingBytes, voteBytes } from '../../base/codec/index.ts'
+import { verifySignature } from '../../base/crypto/index.ts'
+import type { Verify } from '../../base/crypto/keys.ts'
+import type { Certificate, Hash, PublicKey } from '../../base/model/index.ts'
+import { messageOf } from '../../base/util/thrown.ts'
 
 /**
  * Returns what is wrong with a certificate's signatures, or null. At least `q` distinct members of

@@ -11,15 +11,15 @@ import {
   ledgerHashOf,
   retryHashOf,
   usersHashOf
-} from '../../base/codec/index.js'
-import type { Verify } from '../../base/crypto/keys.js'
-import type { Certificate, ConsensusConfig, Hash, Ledger, LedgerHeader } from '../../base/model/index.js'
-import { wireOf } from '../../base/model/wire.js'
-import { separatesOutputs } from '../../consensus/close-ledger.js'
-import { quorumOf } from '../../consensus/quorum.js'
-import { mayCloseUnanimously } from '../../consensus/unanimity.js'
-import { checkCertificateSignatures } from './certificate.js'
-import { type AcceptedRecoveries, checkRecoveryLedger, NO_RECOVERIES } from './recovery.js'
+} from '../../base/codec/index.ts'
+import type { Verify } from '../../base/crypto/keys.ts'
+import type { Certificate, ConsensusConfig, Hash, Ledger, LedgerHeader } from '../../base/model/index.ts'
+import { wireOf } from '../../base/model/wire.ts'
+import { separatesOutputs } from '../../consensus/close-ledger.ts'
+import { quorumOf } from '../../consensus/quorum.ts'
+import { mayCloseUnanimously } from '../../consensus/unanimity.ts'
+import { checkCertificateSignatures } from './certificate.ts'
+import { type AcceptedRecoveries, checkRecoveryLedger, NO_RECOVERIES } from './recovery.ts'
 
 /** Header and hash of a ledger. */
 export interface LedgerLink {

@@ -6,13 +6,13 @@
  * those, so all nodes arrive at the same dates.
  */
 
-import { networkIdOf } from '../../base/codec/index.js'
-import type { ConsensusConfig, Hash, LedgerHeader, PublicKey } from '../../base/model/index.js'
-import { formatNetworkId, prefixOf } from '../../base/model/network-id.js'
-import { quorumOf, safeFaults } from '../../consensus/quorum.js'
-import { LedgerStoreError } from './errors.js'
-import { decodeLinkRecord } from './link-record.js'
-import type { SharedLedgers } from './store.js'
+import { networkIdOf } from '../../base/codec/index.ts'
+import type { ConsensusConfig, Hash, LedgerHeader, PublicKey } from '../../base/model/index.ts'
+import { formatNetworkId, prefixOf } from '../../base/model/network-id.ts'
+import { quorumOf, safeFaults } from '../../consensus/quorum.ts'
+import { LedgerStoreError } from './errors.ts'
+import { decodeLinkRecord } from './link-record.ts'
+import type { SharedLedgers } from './store.ts'
 
 /**
  * Returns a string of the config fields that decide who can close a ledger, so that two configs can be compared by

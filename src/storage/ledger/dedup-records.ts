@@ -1,9 +1,9 @@
-import { CodecError, decodeDedupRecord, encodeDedupRecord } from '../../base/codec/index.js'
-import type { DedupRecord, LedgerHeader } from '../../base/model/index.js'
-import { DEDUP_LIMITS, type DedupLog, dedupLogAt, extendDedupLog, isLinkedBy } from '../../consensus/dedup-log.js'
-import { isDamage } from './errors.js'
-import { KEYS } from './keys.js'
-import type { LedgerDb, WriteOp } from './leveldb/db.js'
+import { CodecError, decodeDedupRecord, encodeDedupRecord } from '../../base/codec/index.ts'
+import type { DedupRecord, LedgerHeader } from '../../base/model/index.ts'
+import { DEDUP_LIMITS, type DedupLog, dedupLogAt, extendDedupLog, isLinkedBy } from '../../consensus/dedup-log.ts'
+import { isDamage } from './errors.ts'
+import { KEYS } from './keys.ts'
+import type { LedgerDb, WriteOp } from './leveldb/db.ts'
 
 /** Records that are read concurrently, or written in one batch. */
 const BATCH_RECORDS = 256

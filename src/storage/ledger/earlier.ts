@@ -8,13 +8,13 @@
  * at the gap.
  */
 
-import type { DedupRecords } from './dedup-records.js'
-import { orNull } from './errors.js'
-import type { LedgerDb } from './leveldb/db.js'
-import type { KeptRange } from './ranges.js'
-import { LedgerReader } from './reader.js'
-import type { LedgerTable } from './records.js'
-import type { Chain } from './start.js'
+import type { DedupRecords } from './dedup-records.ts'
+import { orNull } from './errors.ts'
+import type { LedgerDb } from './leveldb/db.ts'
+import type { KeptRange } from './ranges.ts'
+import { LedgerReader } from './reader.ts'
+import type { LedgerTable } from './records.ts'
+import type { Chain } from './start.ts'
 
 export interface Owner {
   readonly taken: Pick<DedupRecords, 'readLog'>

@@ -5,7 +5,7 @@
  * `not-proven`: the given ledgers do not follow from the genesis. `io`: a disk operation failed. `unmerged`: damage
  * prevents writes until the next start repairs it. `closed`: the store was used after `close`.
  */
-import { CodedError } from '../../base/util/coded-error.js'
+import { CodedError } from '../../base/util/coded-error.ts'
 
 export type LedgerStoreErrorCode =
   | 'locked'

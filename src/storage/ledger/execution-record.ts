@@ -3,9 +3,9 @@
  * which users it has answered. executions.ts reads and writes these records.
  */
 
-import { decodeConsensusConfig, encodeConsensusConfig, HASH_BYTES, KEY_BYTES } from '../../base/codec/index.js'
-import { CHECKSUM_BYTES, checksumOf } from '../../base/crypto/index.js'
-import type { ExecutionResult, Hash, PublicKey } from '../../base/model/index.js'
+import { decodeConsensusConfig, encodeConsensusConfig, HASH_BYTES, KEY_BYTES } from '../../base/codec/index.ts'
+import { CHECKSUM_BYTES, checksumOf } from '../../base/crypto/index.ts'
+import type { ExecutionResult, Hash, PublicKey } from '../../base/model/index.ts'
 
 export type RecordedResult = Omit<ExecutionResult, 'configHash'>
 

@@ -17,21 +17,21 @@ import {
   encodeOutputList,
   hasWork,
   outputsRootOf
-} from '../../base/codec/index.js'
-import type { AgreedResult, Hash, PublicKey, UserOutput } from '../../base/model/index.js'
-import type { LedgerLink } from './check.js'
-import { orNull } from './errors.js'
+} from '../../base/codec/index.ts'
+import type { AgreedResult, Hash, PublicKey, UserOutput } from '../../base/model/index.ts'
+import type { LedgerLink } from './check.ts'
+import { orNull } from './errors.ts'
 import {
   decodeExecutionRecord,
   type ExecutionRecord,
   encodeExecutionRecord,
   type RecordedResult
-} from './execution-record.js'
-import { KEYS } from './keys.js'
-import type { LedgerDb, WriteOp } from './leveldb/db.js'
-import type { LedgerReader } from './reader.js'
-import type { LedgerTable } from './records.js'
-import { setAsideValues } from './set-aside-values.js'
+} from './execution-record.ts'
+import { KEYS } from './keys.ts'
+import type { LedgerDb, WriteOp } from './leveldb/db.ts'
+import type { LedgerReader } from './reader.ts'
+import type { LedgerTable } from './records.ts'
+import { setAsideValues } from './set-aside-values.ts'
 
 /** An execution during which its node died this often has failed. Otherwise one input could keep all nodes down for ever. */
 export const ATTEMPTS_MAX = 3

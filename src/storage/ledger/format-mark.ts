@@ -9,12 +9,12 @@ import {
   readFormatFile,
   STORAGE_FORMAT,
   writeFormatFile
-} from '../../base/util/storage-format.js'
-import { messageOf } from '../../base/util/thrown.js'
-import { LedgerStoreError } from './errors.js'
-import { KEYS } from './keys.js'
-import type { LedgerDb, WriteOp } from './leveldb/db.js'
-import type { LedgerTable } from './records.js'
+} from '../../base/util/storage-format.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import { LedgerStoreError } from './errors.ts'
+import { KEYS } from './keys.ts'
+import type { LedgerDb, WriteOp } from './leveldb/db.ts'
+import type { LedgerTable } from './records.ts'
 
 export const FORMAT_MARK: WriteOp = { type: 'put', key: KEYS.layout, value: Buffer.from(String(STORAGE_FORMAT)) }
 

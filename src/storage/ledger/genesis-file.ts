@@ -1,11 +1,11 @@
 import { open, readFile } from 'node:fs/promises'
-import { CodecError, decodeGenesis, encodeGenesis, LIMITS } from '../../base/codec/index.js'
-import type { Genesis } from '../../base/model/index.js'
-import { replaceFile } from '../../base/util/durable-file.js'
-import { exists, readRange, withOpen } from '../../base/util/files.js'
-import type { SetAside } from '../../base/util/set-aside.js'
-import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
-import { LedgerStoreError } from './errors.js'
+import { CodecError, decodeGenesis, encodeGenesis, LIMITS } from '../../base/codec/index.ts'
+import type { Genesis } from '../../base/model/index.ts'
+import { replaceFile } from '../../base/util/durable-file.ts'
+import { exists, readRange, withOpen } from '../../base/util/files.ts'
+import type { SetAside } from '../../base/util/set-aside.ts'
+import { errorCodeOf, messageOf } from '../../base/util/thrown.ts'
+import { LedgerStoreError } from './errors.ts'
 
 /**
  * The path of a copy of the genesis, beside the database. With this copy, a node that has lost its database can fetch

@@ -1,8 +1,8 @@
 /** Which ledgers the setting `history` keeps: all ('full'), a number of the newest, or those of a recent time. */
 
-import type { History } from '../../base/model/history.js'
-import type { LedgerHeader } from '../../base/model/index.js'
-import { durationMs } from '../../base/util/duration.js'
+import type { History } from '../../base/model/history.ts'
+import type { LedgerHeader } from '../../base/model/index.ts'
+import { durationMs } from '../../base/util/duration.ts'
 
 /** True if a node with this `history` and this tip keeps the ledger. */
 export function covers(

@@ -1,5 +1,5 @@
 import { Key } from 'interface-datastore'
-import type { Hash } from '../../base/model/index.js'
+import type { Hash } from '../../base/model/index.ts'
 
 /**
  * Layout of the database:

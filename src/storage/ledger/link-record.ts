@@ -4,9 +4,9 @@
  * changed the config), and what a joining node verifies.
  */
 
-import { CodecError, decodeRecordParts, encodeLedgerRecord, LIMITS, parseLedgerRecord } from '../../base/codec/index.js'
-import type { Certificate, ConsensusConfig, Ledger, PublicKey } from '../../base/model/index.js'
-import type { LedgerLink } from './check.js'
+import { CodecError, decodeRecordParts, encodeLedgerRecord, LIMITS, parseLedgerRecord } from '../../base/codec/index.ts'
+import type { Certificate, ConsensusConfig, Ledger, PublicKey } from '../../base/model/index.ts'
+import type { LedgerLink } from './check.ts'
 
 /** A ledger without its users and inputs. */
 export interface LedgerEntry extends LedgerLink {

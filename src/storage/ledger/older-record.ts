@@ -1,10 +1,10 @@
 /** The stored record of what a node lacks before its first ledger. older.ts explains its states. */
 
 import * as v from 'valibot'
-import type { History } from '../../base/model/history.js'
-import { isDuration } from '../../base/util/duration.js'
-import { isDamage } from './errors.js'
-import type { LedgerReader } from './reader.js'
+import type { History } from '../../base/model/history.ts'
+import { isDuration } from '../../base/util/duration.ts'
+import { isDamage } from './errors.ts'
+import type { LedgerReader } from './reader.ts'
 
 export const META = 'older-ledgers'
 /** What is still to come. A backup passes this on to the restored node. */

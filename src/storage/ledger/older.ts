@@ -25,15 +25,15 @@
  * - not needed: they have all arrived, or there was no such restore.
  */
 
-import type { History } from '../../base/model/history.js'
-import { orNull } from './errors.js'
-import { covers, isRaised } from './history-window.js'
-import { KEYS } from './keys.js'
-import type { WriteOp } from './leveldb/db.js'
-import { encodeRecord, META, type OlderRecord, type Pending, readRecord } from './older-record.js'
-import { findPrunedBefore, prunedUnderEarlierHistory } from './pruned.js'
-import type { KeptRange } from './ranges.js'
-import type { LedgerReader } from './reader.js'
+import type { History } from '../../base/model/history.ts'
+import { orNull } from './errors.ts'
+import { covers, isRaised } from './history-window.ts'
+import { KEYS } from './keys.ts'
+import type { WriteOp } from './leveldb/db.ts'
+import { encodeRecord, META, type OlderRecord, type Pending, readRecord } from './older-record.ts'
+import { findPrunedBefore, prunedUnderEarlierHistory } from './pruned.ts'
+import type { KeptRange } from './ranges.ts'
+import type { LedgerReader } from './reader.ts'
 
 export class OlderLedgers {
   #stored: OlderRecord | null = null

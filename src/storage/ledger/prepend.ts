@@ -20,22 +20,22 @@ import {
   outputsRootOf,
   type ParsedRecord,
   parseLedgerRecord
-} from '../../base/codec/index.js'
-import type { HistoryRun } from '../../base/codec/pb/sync.js'
-import { verifyOnThreads } from '../../base/crypto/verifier-pool.js'
-import type { History } from '../../base/model/history.js'
-import type { ConsensusConfig, Hash, Ledger } from '../../base/model/index.js'
-import { outputsAgreedBy } from './activity.js'
-import { checkClosedLedger, checkClosing, type LedgerLink } from './check.js'
-import { LedgerStoreError } from './errors.js'
-import { covers } from './history-window.js'
-import { decodeSeq, encodeSeq, KEYS } from './keys.js'
-import type { LedgerDb, WriteOp } from './leveldb/db.js'
-import { encodeLinkRecord } from './link-record.js'
-import type { KeptRange } from './ranges.js'
-import type { LedgerReader } from './reader.js'
-import { votesOf } from './runs.js'
-import { linkOps } from './writing.js'
+} from '../../base/codec/index.ts'
+import type { HistoryRun } from '../../base/codec/pb/sync.ts'
+import { verifyOnThreads } from '../../base/crypto/verifier-pool.ts'
+import type { History } from '../../base/model/history.ts'
+import type { ConsensusConfig, Hash, Ledger } from '../../base/model/index.ts'
+import { outputsAgreedBy } from './activity.ts'
+import { checkClosedLedger, checkClosing, type LedgerLink } from './check.ts'
+import { LedgerStoreError } from './errors.ts'
+import { covers } from './history-window.ts'
+import { decodeSeq, encodeSeq, KEYS } from './keys.ts'
+import type { LedgerDb, WriteOp } from './leveldb/db.ts'
+import { encodeLinkRecord } from './link-record.ts'
+import type { KeptRange } from './ranges.ts'
+import type { LedgerReader } from './reader.ts'
+import { votesOf } from './runs.ts'
+import { linkOps } from './writing.ts'
 
 /** A validator must keep voting meanwhile. */
 const LEDGERS_PER_TURN = 32

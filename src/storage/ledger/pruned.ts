@@ -3,10 +3,10 @@
  * latter, so in doubt a ledger counts as lacking.
  */
 
-import { orNull } from './errors.js'
-import { covers } from './history-window.js'
-import type { OlderRecord } from './older-record.js'
-import type { LedgerReader } from './reader.js'
+import { orNull } from './errors.ts'
+import { covers } from './history-window.ts'
+import type { OlderRecord } from './older-record.ts'
+import type { LedgerReader } from './reader.ts'
 
 /** The ledgers before this one were pruned before `history` was raised. Those that have come back no longer count. */
 export function prunedUnderEarlierHistory(store: LedgerReader, record: OlderRecord | null): number | undefined {

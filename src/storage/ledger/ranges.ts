@@ -1,8 +1,8 @@
 /** Stores which ledgers a node keeps before gaps in its chain. earlier.ts says why, and reads those ledgers. */
 
-import { decodeSeq, encodeSeq, KEYS } from './keys.js'
-import type { LedgerDb, WriteOp } from './leveldb/db.js'
-import type { LedgerTable } from './records.js'
+import { decodeSeq, encodeSeq, KEYS } from './keys.ts'
+import type { LedgerDb, WriteOp } from './leveldb/db.ts'
+import type { LedgerTable } from './records.ts'
 
 /** Whole ledgers without a gap. The link record of the ledger before `first` is kept too. */
 export interface KeptRange {

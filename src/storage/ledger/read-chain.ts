@@ -4,13 +4,13 @@
  */
 
 import type { Logger } from 'pino'
-import { LIMITS } from '../../base/codec/index.js'
-import type { ConsensusConfig, Hash, Ledger } from '../../base/model/index.js'
-import { NodeError } from '../../base/util/node-error.js'
-import { type LedgerTip, tipOf } from '../../consensus/close-ledger.js'
-import type { LedgerLink } from './check.js'
-import { isDamage } from './errors.js'
-import type { LedgerStore } from './store.js'
+import { LIMITS } from '../../base/codec/index.ts'
+import type { ConsensusConfig, Hash, Ledger } from '../../base/model/index.ts'
+import { NodeError } from '../../base/util/node-error.ts'
+import { type LedgerTip, tipOf } from '../../consensus/close-ledger.ts'
+import type { LedgerLink } from './check.ts'
+import { isDamage } from './errors.ts'
+import type { LedgerStore } from './store.ts'
 
 /** Header and hash of the last ledger. */
 async function readTipLink(ledgers: LedgerStore): Promise<LedgerLink> {

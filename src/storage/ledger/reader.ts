@@ -7,7 +7,7 @@
  * has just been pruned before it reports damage. Ledgers that are kept before a gap (earlier.ts) count as pruned here.
  */
 
-import { outputsRootOf, parseLedgerRecord } from '../../base/codec/index.js'
+import { outputsRootOf, parseLedgerRecord } from '../../base/codec/index.ts'
 import type {
   Certificate,
   ConsensusConfig,
@@ -17,16 +17,16 @@ import type {
   LedgerHeader,
   PublicKey,
   UserOutput
-} from '../../base/model/index.js'
-import type { LedgerLink } from './check.js'
-import { LedgerStoreError, orNull } from './errors.js'
-import { KEYS } from './keys.js'
-import type { LedgerDb } from './leveldb/db.js'
-import type { LedgerEntry } from './link-record.js'
-import type { LedgerTable } from './records.js'
-import { RUN } from './runs.js'
-import { type Outcome, Run, type RunParts, type ScannedLedger } from './scan.js'
-import type { Chain } from './start.js'
+} from '../../base/model/index.ts'
+import type { LedgerLink } from './check.ts'
+import { LedgerStoreError, orNull } from './errors.ts'
+import { KEYS } from './keys.ts'
+import type { LedgerDb } from './leveldb/db.ts'
+import type { LedgerEntry } from './link-record.ts'
+import type { LedgerTable } from './records.ts'
+import { RUN } from './runs.ts'
+import { type Outcome, Run, type RunParts, type ScannedLedger } from './scan.ts'
+import type { Chain } from './start.ts'
 
 export interface StoredLedger {
   ledger: Ledger

@@ -1,7 +1,7 @@
 import type { Logger } from 'pino'
-import { restAfter } from '../../base/util/pause.js'
-import { KEYS, seqDigits } from './keys.js'
-import type { LedgerDb, WriteOp } from './leveldb/db.js'
+import { restAfter } from '../../base/util/pause.ts'
+import { KEYS, seqDigits } from './keys.ts'
+import type { LedgerDb, WriteOp } from './leveldb/db.ts'
 
 /** Less than one of LevelDB's write buffers is not worth a compaction. */
 const DEAD_BYTES_MIN = 4 * 1024 * 1024

@@ -19,14 +19,14 @@ import {
   inputsHashOf,
   retryHashOf,
   usersHashOf
-} from '../../base/codec/index.js'
-import { blake3Hex } from '../../base/crypto/index.js'
-import type { ConsensusConfig, Hash, Ledger, LedgerHeader, PublicKey, UserOutput } from '../../base/model/index.js'
-import { BoundedMap } from '../../base/util/collections/index.js'
-import { LedgerStoreError, REMEDY_DAMAGED } from './errors.js'
-import { decodeSeq, KEYS } from './keys.js'
-import type { LedgerDb } from './leveldb/db.js'
-import { decodeLinkRecord, type LedgerEntry } from './link-record.js'
+} from '../../base/codec/index.ts'
+import { blake3Hex } from '../../base/crypto/index.ts'
+import type { ConsensusConfig, Hash, Ledger, LedgerHeader, PublicKey, UserOutput } from '../../base/model/index.ts'
+import { BoundedMap } from '../../base/util/collections/index.ts'
+import { LedgerStoreError, REMEDY_DAMAGED } from './errors.ts'
+import { decodeSeq, KEYS } from './keys.ts'
+import type { LedgerDb } from './leveldb/db.ts'
+import { decodeLinkRecord, type LedgerEntry } from './link-record.ts'
 
 /** How many configs are kept decoded. */
 const CONFIGS_CACHED = 16

@@ -2,7 +2,7 @@
  * A recovery is a ledger that operators add by hand when the quorum is lost. It replaces the UNL, and nobody signs it.
  * It counts only where an operator has named its hash. protocols/ledger.md has the rules.
  */
-import { configHashOf, EMPTY_INPUTS_HASH, EMPTY_USERS_HASH, ledgerHashOf } from '../../base/codec/index.js'
+import { configHashOf, EMPTY_INPUTS_HASH, EMPTY_USERS_HASH, ledgerHashOf } from '../../base/codec/index.ts'
 import type {
   AgreedResult,
   Certificate,
@@ -11,9 +11,9 @@ import type {
   Ledger,
   LedgerHeader,
   PublicKey
-} from '../../base/model/index.js'
-import { WIRE, wireOf } from '../../base/model/wire.js'
-import { applyTrial } from '../../consensus/trial.js'
+} from '../../base/model/index.ts'
+import { WIRE, wireOf } from '../../base/model/wire.ts'
+import { applyTrial } from '../../consensus/trial.ts'
 
 type Link = Pick<Ledger, 'header' | 'hash'>
 

@@ -5,15 +5,15 @@
  */
 
 import type { Key } from 'interface-datastore'
-import { CodecError, decodeLedgerBody, usersHashOf } from '../../base/codec/index.js'
-import type { ConsensusConfig, Genesis, Hash, Ledger } from '../../base/model/index.js'
-import { checkClosedLedger, checkClosing, checkLedgerLink, type LedgerLink } from './check.js'
-import { isDamage, orNull } from './errors.js'
-import { decodeSeq, encodeSeq, KEYS } from './keys.js'
-import type { LedgerDb, WriteOp } from './leveldb/db.js'
-import type { LedgerTable } from './records.js'
-import { ALL_RECOVERIES } from './recovery.js'
-import { setAsideValues } from './set-aside-values.js'
+import { CodecError, decodeLedgerBody, usersHashOf } from '../../base/codec/index.ts'
+import type { ConsensusConfig, Genesis, Hash, Ledger } from '../../base/model/index.ts'
+import { checkClosedLedger, checkClosing, checkLedgerLink, type LedgerLink } from './check.ts'
+import { isDamage, orNull } from './errors.ts'
+import { decodeSeq, encodeSeq, KEYS } from './keys.ts'
+import type { LedgerDb, WriteOp } from './leveldb/db.ts'
+import type { LedgerTable } from './records.ts'
+import { ALL_RECOVERIES } from './recovery.ts'
+import { setAsideValues } from './set-aside-values.ts'
 
 /** The store counts as lost unless a valid ledger lies within this distance below the recorded tip. */
 const SEARCHED_LEDGERS = 1000

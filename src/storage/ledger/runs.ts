@@ -5,13 +5,13 @@
  * Both stages read ahead. If their source fails, they first yield all that came before, so that the consumer sees
  * faults in the order of the chain, and keeps the sound ledgers.
  */
-import { type ParsedRecord, unlessMalformed } from '../../base/codec/index.js'
-import type { Verify } from '../../base/crypto/keys.js'
-import { verifyOnThreads } from '../../base/crypto/verifier-pool.js'
-import type { SignedContent } from '../../base/crypto/verifier-thread.js'
-import type { Ledger, PublicKey } from '../../base/model/index.js'
-import { signatureOf } from '../../base/model/inputs/index.js'
-import { certifiedBytes } from './certificate.js'
+import { type ParsedRecord, unlessMalformed } from '../../base/codec/index.ts'
+import type { Verify } from '../../base/crypto/keys.ts'
+import { verifyOnThreads } from '../../base/crypto/verifier-pool.ts'
+import type { SignedContent } from '../../base/crypto/verifier-thread.ts'
+import type { Ledger, PublicKey } from '../../base/model/index.ts'
+import { signatureOf } from '../../base/model/inputs/index.ts'
+import { certifiedBytes } from './certificate.ts'
 
 /** A run ends with the ledger that reaches either limit. These bound the memory, and the pauses of a running node. */
 export const RUN = { ledgers: 256, bytes: 1024 * 1024 }

@@ -6,7 +6,7 @@
  * inputs and outputs against the hashes in the headers. A part that is missing or unsound reads as undefined. The
  * caller then reads that ledger alone, which tells damage from pruning and names the fault.
  */
-import { decodeCanonical, toCodecError } from '../../base/codec/canonical.js'
+import { decodeCanonical, toCodecError } from '../../base/codec/canonical.ts'
 import {
   CodecError,
   certificateFromPb,
@@ -22,16 +22,16 @@ import {
   outputsRootOf,
   type ParsedRecord,
   unlessMalformed
-} from '../../base/codec/index.js'
-import type * as pb from '../../base/codec/pb/ledger.js'
-import { MessageType } from '../../base/codec/protobuf/message-type.js'
-import { blake3Hex } from '../../base/crypto/index.js'
-import type { Hash, Ledger, LedgerHeader, UserOutput } from '../../base/model/index.js'
-import { checkContent, type LedgerLink } from './check.js'
-import { decodeSeq, KEY_TEXTS, KEYS } from './keys.js'
-import type { LedgerDb } from './leveldb/db.js'
-import { LINK_RECORD_BYTES } from './link-record.js'
-import { RUN } from './runs.js'
+} from '../../base/codec/index.ts'
+import type * as pb from '../../base/codec/pb/ledger.ts'
+import { MessageType } from '../../base/codec/protobuf/message-type.ts'
+import { blake3Hex } from '../../base/crypto/index.ts'
+import type { Hash, Ledger, LedgerHeader, UserOutput } from '../../base/model/index.ts'
+import { checkContent, type LedgerLink } from './check.ts'
+import { decodeSeq, KEY_TEXTS, KEYS } from './keys.ts'
+import type { LedgerDb } from './leveldb/db.ts'
+import { LINK_RECORD_BYTES } from './link-record.ts'
+import { RUN } from './runs.ts'
 
 /** A user list may be large, so only this many are read at once. */
 const USER_LISTS = 32

@@ -1,10 +1,10 @@
 /** Walks through the kept ledgers that ran inputs, for an operator's searches. Idle ledgers and gaps cost no reads. */
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import type { Ledger } from '../../base/model/index.js'
-import { LEDGERS_PER_TURN } from './runs.js'
-import type { Outcome } from './scan.js'
-import type { SharedLedgers } from './store.js'
+import type { Ledger } from '../../base/model/index.ts'
+import { LEDGERS_PER_TURN } from './runs.ts'
+import type { Outcome } from './scan.ts'
+import type { SharedLedgers } from './store.ts'
 
 /** Both functions throw for damage, so a search that ends before a damaged ledger is not harmed by it. */
 export interface Visit {

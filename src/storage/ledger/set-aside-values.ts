@@ -1,9 +1,9 @@
 /** Copies values of the ledger store to hist/set-aside before a repair deletes or overwrites them. */
 
-import type { SetAsideKind } from '../../base/util/set-aside.js'
-import { messageOf } from '../../base/util/thrown.js'
-import { LedgerStoreError, orNull } from './errors.js'
-import type { LedgerDb, WriteOp } from './leveldb/db.js'
+import type { SetAsideKind } from '../../base/util/set-aside.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import { LedgerStoreError, orNull } from './errors.ts'
+import type { LedgerDb, WriteOp } from './leveldb/db.ts'
 
 type Ops = Iterable<WriteOp> | AsyncIterable<WriteOp>
 

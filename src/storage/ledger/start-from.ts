@@ -7,17 +7,17 @@
  * protocols/ledger.md, "Starting without history".
  */
 
-import { CodecError, decodeLedgerRecord } from '../../base/codec/index.js'
-import { checkClosedLedger, type LedgerLink } from './check.js'
-import { LedgerStoreError } from './errors.js'
-import { encodeSeq, KEYS } from './keys.js'
-import type { LedgerDb, WriteOp } from './leveldb/db.js'
-import { decodeLinkRecord, type LedgerEntry } from './link-record.js'
-import type { AcceptedRecoveries } from './recovery.js'
-import { cutAbove } from './repair.js'
-import type { Chain } from './start.js'
-import { TrustChain } from './trust.js'
-import { linkOps } from './writing.js'
+import { CodecError, decodeLedgerRecord } from '../../base/codec/index.ts'
+import { checkClosedLedger, type LedgerLink } from './check.ts'
+import { LedgerStoreError } from './errors.ts'
+import { encodeSeq, KEYS } from './keys.ts'
+import type { LedgerDb, WriteOp } from './leveldb/db.ts'
+import { decodeLinkRecord, type LedgerEntry } from './link-record.ts'
+import type { AcceptedRecoveries } from './recovery.ts'
+import { cutAbove } from './repair.ts'
+import type { Chain } from './start.ts'
+import { TrustChain } from './trust.ts'
+import { linkOps } from './writing.ts'
 
 /** The untrusted link records from which a chain begins without its history. */
 export interface Start {

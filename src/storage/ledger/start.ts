@@ -1,15 +1,15 @@
 /** Loads the genesis and the bounds of the stored chain when the ledger store is opened. */
 
-import { decodeGenesis, encodeGenesis, genesisLedger } from '../../base/codec/index.js'
-import type { Genesis, Ledger } from '../../base/model/index.js'
-import { messageOf } from '../../base/util/thrown.js'
-import type { LedgerLink } from './check.js'
-import { readGenesisFile } from './genesis-file.js'
-import { decodeSeq, KEYS } from './keys.js'
-import type { LedgerDb } from './leveldb/db.js'
-import { type KeptRange, readEarlier } from './ranges.js'
-import type { LedgerTable } from './records.js'
-import { findTip, type StartState } from './repair.js'
+import { decodeGenesis, encodeGenesis, genesisLedger } from '../../base/codec/index.ts'
+import type { Genesis, Ledger } from '../../base/model/index.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import type { LedgerLink } from './check.ts'
+import { readGenesisFile } from './genesis-file.ts'
+import { decodeSeq, KEYS } from './keys.ts'
+import type { LedgerDb } from './leveldb/db.ts'
+import { type KeptRange, readEarlier } from './ranges.ts'
+import type { LedgerTable } from './records.ts'
+import { findTip, type StartState } from './repair.ts'
 
 /** The facts about a chain that the store keeps in memory. */
 export interface Chain {

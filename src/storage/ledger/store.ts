@@ -9,35 +9,35 @@ import {
   genesisLedger,
   LIMITS,
   networkIdOf
-} from '../../base/codec/index.js'
-import type { History } from '../../base/model/history.js'
-import type { Certificate, ConsensusConfig, Genesis, Hash, Ledger, UserOutput } from '../../base/model/index.js'
-import { Changes } from '../../base/util/collections/index.js'
-import { durationMs, isDuration } from '../../base/util/duration.js'
-import { Mutex } from '../../base/util/mutex.js'
-import { STORAGE_FORMAT } from '../../base/util/storage-format.js'
-import { ActivityIndex } from './activity.js'
-import { isInDoubt } from './ambiguous-history.js'
-import { DedupRecords } from './dedup-records.js'
-import { EarlierLedgers, type KeptLedgers } from './earlier.js'
-import { LedgerStoreError } from './errors.js'
-import { Executions } from './executions.js'
-import { checkFormatFile, FORMAT_MARK, readFormatMark, writeFormatMarks } from './format-mark.js'
-import { readGenesisFile, writeGenesisFile } from './genesis-file.js'
-import { encodeSeq, KEYS } from './keys.js'
-import { type LEVEL_FILES, LedgerDb, type WriteOp, type WriteOptions } from './leveldb/db.js'
-import { decodeLinkRecord } from './link-record.js'
-import { OlderLedgers } from './older.js'
-import type { Pending } from './older-record.js'
-import { olderUsersOps, type ProvenRun } from './prepend.js'
-import { type KeptRange, rangeOp } from './ranges.js'
-import { LedgerReader } from './reader.js'
-import { Reclaimer } from './reclaimer.js'
-import { LedgerTable } from './records.js'
-import { NamedRecoveries } from './recovery.js'
-import { setAsideValues } from './set-aside-values.js'
-import { loadChain } from './start.js'
-import { checkStart, type Start, writeStart } from './start-from.js'
+} from '../../base/codec/index.ts'
+import type { History } from '../../base/model/history.ts'
+import type { Certificate, ConsensusConfig, Genesis, Hash, Ledger, UserOutput } from '../../base/model/index.ts'
+import { Changes } from '../../base/util/collections/index.ts'
+import { durationMs, isDuration } from '../../base/util/duration.ts'
+import { Mutex } from '../../base/util/mutex.ts'
+import { STORAGE_FORMAT } from '../../base/util/storage-format.ts'
+import { ActivityIndex } from './activity.ts'
+import { isInDoubt } from './ambiguous-history.ts'
+import { DedupRecords } from './dedup-records.ts'
+import { EarlierLedgers, type KeptLedgers } from './earlier.ts'
+import { LedgerStoreError } from './errors.ts'
+import { Executions } from './executions.ts'
+import { checkFormatFile, FORMAT_MARK, readFormatMark, writeFormatMarks } from './format-mark.ts'
+import { readGenesisFile, writeGenesisFile } from './genesis-file.ts'
+import { encodeSeq, KEYS } from './keys.ts'
+import { type LEVEL_FILES, LedgerDb, type WriteOp, type WriteOptions } from './leveldb/db.ts'
+import { decodeLinkRecord } from './link-record.ts'
+import { OlderLedgers } from './older.ts'
+import type { Pending } from './older-record.ts'
+import { olderUsersOps, type ProvenRun } from './prepend.ts'
+import { type KeptRange, rangeOp } from './ranges.ts'
+import { LedgerReader } from './reader.ts'
+import { Reclaimer } from './reclaimer.ts'
+import { LedgerTable } from './records.ts'
+import { NamedRecoveries } from './recovery.ts'
+import { setAsideValues } from './set-aside-values.ts'
+import { loadChain } from './start.ts'
+import { checkStart, type Start, writeStart } from './start-from.ts'
 import {
   appendAllOps,
   type ClosedLedger,
@@ -47,7 +47,7 @@ import {
   pruneOps,
   replaceOps,
   usersBefore
-} from './writing.js'
+} from './writing.ts'
 
 export interface LedgerStoreOptions {
   log: Logger

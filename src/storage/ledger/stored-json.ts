@@ -4,7 +4,7 @@
  */
 
 import * as v from 'valibot'
-import type { LedgerStore } from './store.js'
+import type { LedgerStore } from './store.ts'
 
 export type MetaStore = Pick<LedgerStore, 'getMeta' | 'putMeta'> & Partial<Pick<LedgerStore, 'setAsideMeta'>>
 

@@ -1,8 +1,8 @@
-import { configHashOf, genesisLedger } from '../../base/codec/index.js'
-import type { ConsensusConfig, Genesis, Hash } from '../../base/model/index.js'
-import { checkClosing, checkLedgerLink, type LedgerLink } from './check.js'
-import type { LedgerEntry } from './link-record.js'
-import { type AcceptedRecoveries, NO_RECOVERIES, type Recovery } from './recovery.js'
+import { configHashOf, genesisLedger } from '../../base/codec/index.ts'
+import type { ConsensusConfig, Genesis, Hash } from '../../base/model/index.ts'
+import { checkClosing, checkLedgerLink, type LedgerLink } from './check.ts'
+import type { LedgerEntry } from './link-record.ts'
+import { type AcceptedRecoveries, NO_RECOVERIES, type Recovery } from './recovery.ts'
 
 /**
  * Follows a chain's configs from its genesis, without the ledgers between them. Each ledger that changes the config (a

@@ -3,10 +3,10 @@
  * round of consensus in which a ledger closed.
  */
 
-import { decodeRequestBatch, EMPTY_OUTPUTS_ROOT, inputMessageOf, splitOutput } from '../../base/codec/index.js'
-import type { Hash, Ledger, LedgerHeader, LedgerInput, PublicKey } from '../../base/model/index.js'
-import { usersOutputsOf } from '../../base/model/reserved-keys.js'
-import type { LedgerReader, StoredLedger } from './reader.js'
+import { decodeRequestBatch, EMPTY_OUTPUTS_ROOT, inputMessageOf, splitOutput } from '../../base/codec/index.ts'
+import type { Hash, Ledger, LedgerHeader, LedgerInput, PublicKey } from '../../base/model/index.ts'
+import { usersOutputsOf } from '../../base/model/reserved-keys.ts'
+import type { LedgerReader, StoredLedger } from './reader.ts'
 
 /** One line of `ledger ls`; plain JSON. */
 export interface LedgerSummary {

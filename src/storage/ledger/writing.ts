@@ -17,19 +17,19 @@ import {
   encodeUsersPart,
   HASH_BYTES,
   hexToBytes
-} from '../../base/codec/index.js'
-import { blake3Hex } from '../../base/crypto/index.js'
-import type { Certificate, ConsensusConfig, Hash, Ledger, UserOutput } from '../../base/model/index.js'
-import { recordOf } from '../../consensus/dedup-log.js'
-import { blockEndOf } from './activity.js'
-import { checkBody, checkLedgerConfig, checkLedgerLink, type LedgerLink } from './check.js'
-import { orNull } from './errors.js'
-import { decodeSeq, encodeSeq, KEYS } from './keys.js'
-import type { LedgerDb, WriteOp } from './leveldb/db.js'
-import { encodeLinkRecord, type LedgerEntry } from './link-record.js'
-import { type KeptRange, rangeOp } from './ranges.js'
-import type { LedgerTable } from './records.js'
-import { Run } from './scan.js'
+} from '../../base/codec/index.ts'
+import { blake3Hex } from '../../base/crypto/index.ts'
+import type { Certificate, ConsensusConfig, Hash, Ledger, UserOutput } from '../../base/model/index.ts'
+import { recordOf } from '../../consensus/dedup-log.ts'
+import { blockEndOf } from './activity.ts'
+import { checkBody, checkLedgerConfig, checkLedgerLink, type LedgerLink } from './check.ts'
+import { orNull } from './errors.ts'
+import { decodeSeq, encodeSeq, KEYS } from './keys.ts'
+import type { LedgerDb, WriteOp } from './leveldb/db.ts'
+import { encodeLinkRecord, type LedgerEntry } from './link-record.ts'
+import { type KeptRange, rangeOp } from './ranges.ts'
+import type { LedgerTable } from './records.ts'
+import { Run } from './scan.ts'
 
 /** Appending anything but the next ledger is a bug in the caller. @throws AssertionError */
 export function assertNext(ledger: Ledger, certificate: Certificate, previous: LedgerLink): void {

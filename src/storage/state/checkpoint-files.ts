@@ -4,7 +4,7 @@
  */
 
 import { join } from 'node:path'
-import { listIfThere } from '../../base/util/files.js'
+import { listIfThere } from '../../base/util/files.ts'
 
 /** A copy of the state on which ledger `seq` was executed, as an ordinary directory. That ledger's root proves it. */
 export interface Checkpoint {

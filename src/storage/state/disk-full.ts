@@ -1,6 +1,6 @@
-import { NodeError } from '../../base/util/node-error.js'
-import { messageOf } from '../../base/util/thrown.js'
-import { explainNoRoom } from './snapshot/disk-space.js'
+import { NodeError } from '../../base/util/node-error.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import { explainNoRoom } from './snapshot/disk-space.ts'
 
 export function diskFullError(dir: string, error: unknown): NodeError {
   const reason = messageOf(error).split('\n')[0]

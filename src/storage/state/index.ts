@@ -9,16 +9,16 @@
  * - `replica.ts` makes disposable copies on which reads run, and `disk` has the file system helpers.
  */
 
-export { type Checkpoint, checkpointAt, checkpointsDir, listCheckpoints } from './checkpoint-files.js'
-export { type DiffOptions, diffState, type StateDiff } from './copy/diff.js'
-export { type ChunkAnswer, type FetchChunks, REQUEST_BYTES_MAX, REQUEST_CHUNKS_MAX } from './copy/fetcher.js'
-export { dropFetched, type SyncProgress, syncState } from './copy/sync.js'
-export { INTERFERENCE, isInterference, isStateError, StateError } from './disk/errors.js'
-export { describeLacks, FILE_SYSTEM_ADVICE, findLacks } from './disk/file-system.js'
-export { EXECUTABLE_MODE, FILE_MODE, OPEN_READ, syncPaths } from './disk/files.js'
-export { BLOCK_BYTES, DEFAULT_LIMITS, PATH_BYTES_MAX } from './disk/limits.js'
-export { LINKED_STATE } from './disk/places.js'
-export { diskFullError } from './disk-full.js'
+export { type Checkpoint, checkpointAt, checkpointsDir, listCheckpoints } from './checkpoint-files.ts'
+export { type DiffOptions, diffState, type StateDiff } from './copy/diff.ts'
+export { type ChunkAnswer, type FetchChunks, REQUEST_BYTES_MAX, REQUEST_CHUNKS_MAX } from './copy/fetcher.ts'
+export { dropFetched, type SyncProgress, syncState } from './copy/sync.ts'
+export { INTERFERENCE, isInterference, isStateError, StateError } from './disk/errors.ts'
+export { describeLacks, FILE_SYSTEM_ADVICE, findLacks } from './disk/file-system.ts'
+export { EXECUTABLE_MODE, FILE_MODE, OPEN_READ, syncPaths } from './disk/files.ts'
+export { BLOCK_BYTES, DEFAULT_LIMITS, PATH_BYTES_MAX } from './disk/limits.ts'
+export { LINKED_STATE } from './disk/places.ts'
+export { diskFullError } from './disk-full.ts'
 export {
   costOfCopy,
   listChangedBlocks,
@@ -28,15 +28,15 @@ export {
   replicasDir,
   roomForReplicas,
   roomOfReader
-} from './replica.js'
-export { hashState } from './scan/hash-state.js'
-export type { PinnedState } from './serve/pinned-state.js'
-export { explainNoRoom } from './snapshot/disk-space.js'
-export { listFiles, type StateCopy, type Verifier } from './snapshot/verifier.js'
-export { TreeWriter } from './snapshot/writer.js'
-export type { SharedState, StateStore } from './store.js'
-export { type ChunkWant, isChunk, rootWant } from './tree/chunks.js'
-export { findLargestFile, measureTree } from './tree/measure.js'
+} from './replica.ts'
+export { hashState } from './scan/hash-state.ts'
+export type { PinnedState } from './serve/pinned-state.ts'
+export { explainNoRoom } from './snapshot/disk-space.ts'
+export { listFiles, type StateCopy, type Verifier } from './snapshot/verifier.ts'
+export { TreeWriter } from './snapshot/writer.ts'
+export type { SharedState, StateStore } from './store.ts'
+export { type ChunkWant, isChunk, rootWant } from './tree/chunks.ts'
+export { findLargestFile, measureTree } from './tree/measure.ts'
 export {
   blockCount,
   blockHash,
@@ -49,4 +49,4 @@ export {
   rootOf,
   rootOfChunk,
   type TreeNode
-} from './tree/tree.js'
+} from './tree/tree.ts'

@@ -7,22 +7,22 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import type { Logger } from 'pino'
-import { reserveOf } from '../../base/system/disk-reserve.js'
-import { measureDisk } from '../../base/system/disk-room.js'
-import { Pacer } from '../../base/util/pacer.js'
-import { removeTree } from '../../base/util/remove-tree.js'
-import { StateError, toStateError } from './disk/errors.js'
-import { NO_LIMITS } from './disk/limits.js'
-import { adoptTree } from './scan/adopt.js'
-import { Scanner, type ScanOptions } from './scan/scanner.js'
-import { NOTHING_TRACKED, type TrackedDir } from './scan/tracked.js'
-import { Watcher } from './scan/watcher.js'
-import type { Overlay } from './snapshot/overlay.js'
-import { BlockSource } from './snapshot/source.js'
-import { TreeWriter } from './snapshot/writer.js'
-import type { SharedState, StateStore } from './store.js'
-import { type Change, changedBlocks, changedBytes, planChanges } from './tree/changes.js'
-import { measureTree } from './tree/measure.js'
+import { reserveOf } from '../../base/system/disk-reserve.ts'
+import { measureDisk } from '../../base/system/disk-room.ts'
+import { Pacer } from '../../base/util/pacer.ts'
+import { removeTree } from '../../base/util/remove-tree.ts'
+import { StateError, toStateError } from './disk/errors.ts'
+import { NO_LIMITS } from './disk/limits.ts'
+import { adoptTree } from './scan/adopt.ts'
+import { Scanner, type ScanOptions } from './scan/scanner.ts'
+import { NOTHING_TRACKED, type TrackedDir } from './scan/tracked.ts'
+import { Watcher } from './scan/watcher.ts'
+import type { Overlay } from './snapshot/overlay.ts'
+import { BlockSource } from './snapshot/source.ts'
+import { TreeWriter } from './snapshot/writer.ts'
+import type { SharedState, StateStore } from './store.ts'
+import { type Change, changedBlocks, changedBytes, planChanges } from './tree/changes.ts'
+import { measureTree } from './tree/measure.ts'
 import {
   blockCount,
   blockHash,
@@ -33,9 +33,9 @@ import {
   hasBlock,
   rootOf,
   sameNode
-} from './tree/tree.js'
-import { isUploadPath, UPLOADS_DIR } from './tree/uploads.js'
-import { UploadLinks } from './upload-links.js'
+} from './tree/tree.ts'
+import { isUploadPath, UPLOADS_DIR } from './tree/uploads.ts'
+import { UploadLinks } from './upload-links.ts'
 
 /** The space that an entry takes beside its content. */
 const ENTRY_BYTES = 4096

@@ -6,15 +6,15 @@
  * - Validators that hold the same ledgers, and end at the same one, produce the same bytes.
  * - The gateway's hints cannot make a range skip an event that this node has, or hold one back for longer than `recentMs`.
  */
-import { type Cursor, formatCursor } from '../../base/codec/events/cursor.js'
-import type { ConfirmQuery } from '../../base/codec/pb/confirm.js'
-import { JSON_LINES } from '../events/by-web-socket.js'
-import { choose, type PublicTopics } from '../events/choice.js'
-import { type Chunks, encodeStatus } from '../events/chunks.js'
-import type { EventLog, Reader } from '../events/event-log.js'
-import type { GapCode } from '../events/types.js'
-import { CONFIRM_LIMITS } from './limits.js'
-import type { EventsQuestion } from './question.js'
+import { type Cursor, formatCursor } from '../../base/codec/events/cursor.ts'
+import type { ConfirmQuery } from '../../base/codec/pb/confirm.ts'
+import { JSON_LINES } from '../events/by-web-socket.ts'
+import { choose, type PublicTopics } from '../events/choice.ts'
+import { type Chunks, encodeStatus } from '../events/chunks.ts'
+import type { EventLog, Reader } from '../events/event-log.ts'
+import type { GapCode } from '../events/types.ts'
+import { CONFIRM_LIMITS } from './limits.ts'
+import type { EventsQuestion } from './question.ts'
 
 const GAP_REASONS: Record<GapCode, string> = {
   pruned: 'the validators no longer keep these events',

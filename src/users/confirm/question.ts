@@ -1,11 +1,11 @@
 /** Validates a client's question. The gateway does that, and each validator again. */
-import type { Cursor } from '../../base/codec/events/cursor.js'
-import { taggedHash, verifySignature } from '../../base/crypto/index.js'
-import { type ConfirmRefusal, QUESTION_DOMAIN, readConsentBytes } from '../../base/model/confirmation.js'
-import type { Hash, PublicKey } from '../../base/model/index.js'
-import { tryParseJson } from '../../base/util/json.js'
-import { checkRequest } from '../events/request.js'
-import { CONFIRM_LIMITS } from './limits.js'
+import type { Cursor } from '../../base/codec/events/cursor.ts'
+import { taggedHash, verifySignature } from '../../base/crypto/index.ts'
+import { type ConfirmRefusal, QUESTION_DOMAIN, readConsentBytes } from '../../base/model/confirmation.ts'
+import type { Hash, PublicKey } from '../../base/model/index.ts'
+import { tryParseJson } from '../../base/util/json.ts'
+import { checkRequest } from '../events/request.ts'
+import { CONFIRM_LIMITS } from './limits.ts'
 
 /** As much as a subscription may have. */
 const HEAD_BYTES_MAX = 16 * 1024

@@ -1,4 +1,4 @@
-import { OriginShares } from '../../base/util/rates/origin-shares.js'
+import { OriginShares } from '../../base/util/rates/origin-shares.ts'
 
 /** An address may hold a third of what it leaves free, so one alone gets a quarter of the capacity. */
 const FACTOR = 1 / 3

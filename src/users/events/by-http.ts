@@ -2,17 +2,17 @@
  * The route `/v1/events`, which serves a subscription to contract events as a stream of server-sent events. It parses
  * the request and writes the stream; `EventHub` decides what to send. See protocols/events.md.
  */
-import { acceptsStale, afterOf } from '../http/api/after.js'
-import type { HttpCalls } from '../http/api/calls.js'
-import { provenSubscriber } from '../http/api/credentials.js'
-import type { ApiNode } from '../http/api/types.js'
-import { badRequest, HttpError } from '../http/errors.js'
-import type { Exchange } from '../http/exchange.js'
-import { sendError } from '../http/router.js'
-import { API_PREFIX, type HttpRoute } from '../http/types.js'
-import { encodeStatus } from './chunks.js'
-import { checkRequest, type SubscriptionRequest } from './request.js'
-import type { EventService, Refusal, StreamFormat } from './types.js'
+import { acceptsStale, afterOf } from '../http/api/after.ts'
+import type { HttpCalls } from '../http/api/calls.ts'
+import { provenSubscriber } from '../http/api/credentials.ts'
+import type { ApiNode } from '../http/api/types.ts'
+import { badRequest, HttpError } from '../http/errors.ts'
+import type { Exchange } from '../http/exchange.ts'
+import { sendError } from '../http/router.ts'
+import { API_PREFIX, type HttpRoute } from '../http/types.ts'
+import { encodeStatus } from './chunks.ts'
+import { checkRequest, type SubscriptionRequest } from './request.ts'
+import type { EventService, Refusal, StreamFormat } from './types.ts'
 
 const CONTENT_TYPE = 'text/event-stream'
 /** The second header keeps nginx from collecting events in its buffer. */

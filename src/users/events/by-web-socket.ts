@@ -3,11 +3,11 @@
  * messages as its parts; `EventHub` decides what to send. See protocols/events.md.
  */
 
-import { tryParseJson } from '../../base/util/json.js'
-import { toAbortSignal } from '../../base/util/light-signal.js'
-import type { Call, CallService } from '../websocket/calls.js'
-import { checkRequest, type SubscriptionRequest } from './request.js'
-import type { EventService, Refusal, StreamFormat } from './types.js'
+import { tryParseJson } from '../../base/util/json.ts'
+import { toAbortSignal } from '../../base/util/light-signal.ts'
+import type { Call, CallService } from '../websocket/calls.ts'
+import { checkRequest, type SubscriptionRequest } from './request.ts'
+import type { EventService, Refusal, StreamFormat } from './types.ts'
 
 const BODY_BYTES_MAX = 16 * 1024
 

@@ -5,10 +5,10 @@
  * Everybody but an integration is a stranger, even with a proven key, because anybody can make a key. Only the contract
  * knows its members, and it names them by addressing an event.
  */
-import { covers, prefixOf, suffixOf } from '../../base/codec/events/topics.js'
-import type { PublicKey } from '../../base/model/index.js'
-import { masksOf, PRIVATE_MASK } from './summaries.js'
-import type { StreamFormat } from './types.js'
+import { covers, prefixOf, suffixOf } from '../../base/codec/events/topics.ts'
+import type { PublicKey } from '../../base/model/index.ts'
+import { masksOf, PRIVATE_MASK } from './summaries.ts'
+import type { StreamFormat } from './types.ts'
 
 /** The topics whose events anybody may get. */
 export interface PublicTopics {

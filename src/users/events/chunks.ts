@@ -3,11 +3,11 @@
  * is encoded once and cached. The text is handled as latin1, which passes the contract's UTF-8 through unchanged.
  */
 
-import { type Cursor, formatCursor } from '../../base/codec/events/cursor.js'
-import { BoundedMap } from '../../base/util/collections/bounded-map.js'
-import type { Choice } from './choice.js'
-import type { LedgerEvents } from './ledger-events.js'
-import type { Status, StreamFormat } from './types.js'
+import { type Cursor, formatCursor } from '../../base/codec/events/cursor.ts'
+import { BoundedMap } from '../../base/util/collections/bounded-map.ts'
+import type { Choice } from './choice.ts'
+import type { LedgerEvents } from './ledger-events.ts'
+import type { Status, StreamFormat } from './types.ts'
 
 /** A subscriber gets about this much at a time, which bounds what a slow one holds. */
 export const CHUNK_BYTES = 16 * 1024

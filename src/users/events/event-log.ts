@@ -5,13 +5,13 @@
  * ledger, `find` returns undefined, and the subscriber awaits `load`, which reads the store or fetches the ledger's
  * outputs from peers. Loads are queued and throttled, so that subscribers who catch up cannot slow consensus down.
  */
-import { BoundedMap } from '../../base/util/collections/bounded-map.js'
-import { Changes } from '../../base/util/collections/changes.js'
-import { restAfter } from '../../base/util/pause.js'
-import { JobLine } from './job-line.js'
-import { LedgerEvents } from './ledger-events.js'
-import { matches, Summaries } from './summaries.js'
-import type { EventArchive, Head } from './types.js'
+import { BoundedMap } from '../../base/util/collections/bounded-map.ts'
+import { Changes } from '../../base/util/collections/changes.ts'
+import { restAfter } from '../../base/util/pause.ts'
+import { JobLine } from './job-line.ts'
+import { LedgerEvents } from './ledger-events.ts'
+import { matches, Summaries } from './summaries.ts'
+import type { EventArchive, Head } from './types.ts'
 
 const CACHED_LEDGERS = 1024
 const CACHED_BYTES = 32 * 1024 * 1024

@@ -8,18 +8,18 @@
  */
 
 import type { Logger } from 'pino'
-import type { PublicKey } from '../../base/model/index.js'
-import { FairQueue } from '../../base/util/collections/fair-queue.js'
-import { Counts, SetMap } from '../../base/util/collections/index.js'
-import { TimeShare } from '../../base/util/rates/time-share.js'
-import type { UserLimits } from '../../config/user-limits.js'
-import type { PublicTopics } from './choice.js'
-import { Chunks } from './chunks.js'
-import type { EventLog } from './event-log.js'
-import { ServedSubscription, type SubscriptionHost } from './subscription.js'
-import { TopicIndex } from './topic-index.js'
-import type { Head, Refusal, Subscriber } from './types.js'
-import { WithheldTopics } from './withheld.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { FairQueue } from '../../base/util/collections/fair-queue.ts'
+import { Counts, SetMap } from '../../base/util/collections/index.ts'
+import { TimeShare } from '../../base/util/rates/time-share.ts'
+import type { UserLimits } from '../../config/user-limits.ts'
+import type { PublicTopics } from './choice.ts'
+import { Chunks } from './chunks.ts'
+import type { EventLog } from './event-log.ts'
+import { ServedSubscription, type SubscriptionHost } from './subscription.ts'
+import { TopicIndex } from './topic-index.ts'
+import type { Head, Refusal, Subscriber } from './types.ts'
+import { WithheldTopics } from './withheld.ts'
 
 /** Subscribers are served for this long at a time. While the node is busy, a pause of equal length follows. */
 const SLICE_MS = 2

@@ -1,4 +1,4 @@
-import { FairQueue } from '../../base/util/collections/fair-queue.js'
+import { FairQueue } from '../../base/util/collections/fair-queue.ts'
 
 /** A timer takes at least this long. After a restart, thousands of jobs find their work done, and share one pause. */
 const WORK_MS_MIN = 1

@@ -1,8 +1,8 @@
-import { splitEvents, splitReaders } from '../../base/codec/events/list.js'
-import { covers, isListed, prefixOf } from '../../base/codec/events/topics.js'
-import type { PublicKey } from '../../base/model/index.js'
-import type { Choice } from './choice.js'
-import { PRIVATE_MASK, summaryOf } from './summaries.js'
+import { splitEvents, splitReaders } from '../../base/codec/events/list.ts'
+import { covers, isListed, prefixOf } from '../../base/codec/events/topics.ts'
+import type { PublicKey } from '../../base/model/index.ts'
+import type { Choice } from './choice.ts'
+import { PRIVATE_MASK, summaryOf } from './summaries.ts'
 
 /** What an event, or a reader of a private event, takes in memory beyond its bytes. */
 const EVENT_OVERHEAD_BYTES = 96

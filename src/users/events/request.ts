@@ -2,8 +2,8 @@
  * Validates what a subscriber asks for, whether by WebSocket or by HTTP: topic patterns, a cursor from which to resume,
  * and an optional read that supplies the initial state. See protocols/events.md.
  */
-import { BAD_CURSOR, type Cursor, parseCursor } from '../../base/codec/events/cursor.js'
-import { checkPatterns } from '../../base/codec/events/topics.js'
+import { BAD_CURSOR, type Cursor, parseCursor } from '../../base/codec/events/cursor.ts'
+import { checkPatterns } from '../../base/codec/events/topics.ts'
 
 /** The read's message stays in memory for as long as the subscription lasts, so it must be small. */
 export const READ_BYTES_MAX = 1024

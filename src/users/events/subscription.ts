@@ -15,11 +15,11 @@
  * Invariant: the cursor that a subscriber holds never passes a matching event that it may get (choice.ts), unless the
  * event was sent or a gap was reported.
  */
-import { type Cursor, formatCursor } from '../../base/codec/events/cursor.js'
-import { ALL_TOPICS, type Choice, choose, type PublicTopics } from './choice.js'
-import { CHUNK_BYTES, type Chunks, encodeStatus } from './chunks.js'
-import type { EventLog, Reader } from './event-log.js'
-import type { GapCode, Head, ReadState, Refusal, Status, Subscriber } from './types.js'
+import { type Cursor, formatCursor } from '../../base/codec/events/cursor.ts'
+import { ALL_TOPICS, type Choice, choose, type PublicTopics } from './choice.ts'
+import { CHUNK_BYTES, type Chunks, encodeStatus } from './chunks.ts'
+import type { EventLog, Reader } from './event-log.ts'
+import type { GapCode, Head, ReadState, Refusal, Status, Subscriber } from './types.ts'
 
 /** One step skips at most `passed` ledgers by their Bloom filters, and reads the events of at most `opened`. */
 const STEP = { passed: 4096, opened: 32 }

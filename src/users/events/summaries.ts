@@ -2,7 +2,7 @@
  * A ledger's summary is a Bloom filter of 32 bits over its topics, and over their prefixes up to each slash. It lets
  * a subscriber who catches up skip the ledgers that have no matching event, without reading them from the store.
  */
-import { prefixOf } from '../../base/codec/events/topics.js'
+import { prefixOf } from '../../base/codec/events/topics.ts'
 
 /** Set in the summary of each ledger that has events. */
 const ANY = 1

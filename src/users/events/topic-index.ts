@@ -1,5 +1,5 @@
-import { prefixOf } from '../../base/codec/events/topics.js'
-import { Counts, SetMap } from '../../base/util/collections/index.js'
+import { prefixOf } from '../../base/codec/events/topics.ts'
+import { Counts, SetMap } from '../../base/util/collections/index.ts'
 
 /**
  * Finds the items whose patterns match a topic, in a time that does not grow with the number of patterns. A pattern is

@@ -1,8 +1,8 @@
 /** The interfaces between the event hub, the node's store below it, and the WebSocket and HTTP transports above it. */
 
-import type { Cursor } from '../../base/codec/events/cursor.js'
-import type { PublicKey } from '../../base/model/index.js'
-import type { ReadErrorCode, ReadOptions } from '../reads/types.js'
+import type { Cursor } from '../../base/codec/events/cursor.ts'
+import type { PublicKey } from '../../base/model/index.ts'
+import type { ReadErrorCode, ReadOptions } from '../reads/types.ts'
 
 /** A ledger whose result is final. Its time is null only while the node has not read it. */
 export type Head = Pick<Cursor, 'seq' | 'timeMs'>

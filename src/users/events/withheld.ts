@@ -3,8 +3,8 @@
  * subscriber must learn nothing of them, so without this a topic that was left off the list would just seem quiet.
  */
 import type { Logger } from 'pino'
-import { isListed } from '../../base/codec/events/topics.js'
-import type { PublicTopics } from './choice.js'
+import { isListed } from '../../base/codec/events/topics.ts'
+import type { PublicTopics } from './choice.ts'
 
 /** Topics often hold an id, so there is no end to them. */
 const TOPICS_LOGGED = 8

@@ -1,8 +1,8 @@
-import type { PublicKey } from '../../base/model/index.js'
-import { SetMap } from '../../base/util/collections/index.js'
-import type { ProtocolLink } from '../server/user-protocol.js'
-import type { Channel } from './types.js'
-import type { Codec, Message } from './values.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { SetMap } from '../../base/util/collections/index.ts'
+import type { ProtocolLink } from '../server/user-protocol.ts'
+import type { Channel } from './types.ts'
+import type { Codec, Message } from './values.ts'
 
 /** An authenticated connection. */
 export interface Recipient {

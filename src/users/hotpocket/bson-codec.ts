@@ -1,9 +1,9 @@
 /** Encodes and decodes the messages of HotPocket 0.6 for clients that chose BSON in their handshake. */
 
 import { Binary, calculateObjectSize, deserialize, Int32, Long, serialize, setInternalBufferSize } from 'bson'
-import { isSimpleBson } from '../../base/codec/structure.js'
-import { orElse } from '../../base/util/thrown.js'
-import { type Codec, Content, type Message, type Value } from './values.js'
+import { isSimpleBson } from '../../base/codec/structure.ts'
+import { orElse } from '../../base/util/thrown.ts'
+import { type Codec, Content, type Message, type Value } from './values.ts'
 
 const INT32_MAX = 2 ** 31 - 1
 

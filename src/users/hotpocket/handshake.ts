@@ -3,10 +3,10 @@
  * return. The node signs that with its own key, so it must refuse any text whose signature would be valid for another
  * purpose, such as a vote.
  */
-import { HASH_BYTES } from '../../base/codec/index.js'
-import { SIGNATURE_BYTES } from '../../base/crypto/index.js'
-import type { PublicKey } from '../../base/model/index.js'
-import { jsonCodec } from './json-codec.js'
+import { HASH_BYTES } from '../../base/codec/index.ts'
+import { SIGNATURE_BYTES } from '../../base/crypto/index.ts'
+import type { PublicKey } from '../../base/model/index.ts'
+import { jsonCodec } from './json-codec.ts'
 
 const KEY = /^ed[0-9a-f]{64}$/i
 /** Control characters are excluded, because libp2p's envelopes and BSON containers begin with some. */

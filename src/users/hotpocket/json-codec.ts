@@ -1,9 +1,9 @@
 /** Encodes and decodes the messages of HotPocket 0.6 as JSON, which every handshake uses and a client may keep. */
 
 import { isUtf8 } from 'node:buffer'
-import { STRUCTURE_BOUNDS } from '../../base/codec/structure.js'
-import { isJson, isJsonObject, tryParseJson } from '../../base/util/json.js'
-import { asBuffer, type Codec, Content, type Value } from './values.js'
+import { STRUCTURE_BOUNDS } from '../../base/codec/structure.ts'
+import { isJson, isJsonObject, tryParseJson } from '../../base/util/json.ts'
+import { asBuffer, type Codec, Content, type Value } from './values.ts'
 
 const ENCLOSERS = new Set(['""', '{}', '[]'])
 const BARE_VALUE = /^(true|false|\d+(\.\d+)?)$/

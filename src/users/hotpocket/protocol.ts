@@ -4,21 +4,21 @@
  * owns the connection and its limits. See protocols/hotpocket-users.md.
  */
 
-import { STRUCTURE_BYTES } from '../../base/codec/structure.js'
-import { blake3 } from '../../base/crypto/index.js'
-import type { PublicKey } from '../../base/model/index.js'
-import { TokenBucket } from '../../base/util/rates/token-bucket.js'
-import { TurnBudget } from '../../base/util/rates/turn-budget.js'
-import type { ReadError } from '../reads/types.js'
-import { CloseCode } from '../server/close-codes.js'
-import type { ProtocolLink, ProtocolSession, UserNotice, UserProtocol } from '../server/user-protocol.js'
-import type { Audience, Recipient } from './audience.js'
-import { bsonCodec } from './bson-codec.js'
-import { parseChallengeResponse, serverProofBytes } from './handshake.js'
-import { jsonCodec } from './json-codec.js'
-import { parseRequest } from './requests.js'
-import type { ContractInfo, HotPocketBackend, LedgerQuery, SubmissionStatus } from './types.js'
-import { Content, HP_VERSION, hashBytes, keyBytes, type Message } from './values.js'
+import { STRUCTURE_BYTES } from '../../base/codec/structure.ts'
+import { blake3 } from '../../base/crypto/index.ts'
+import type { PublicKey } from '../../base/model/index.ts'
+import { TokenBucket } from '../../base/util/rates/token-bucket.ts'
+import { TurnBudget } from '../../base/util/rates/turn-budget.ts'
+import type { ReadError } from '../reads/types.ts'
+import { CloseCode } from '../server/close-codes.ts'
+import type { ProtocolLink, ProtocolSession, UserNotice, UserProtocol } from '../server/user-protocol.ts'
+import type { Audience, Recipient } from './audience.ts'
+import { bsonCodec } from './bson-codec.ts'
+import { parseChallengeResponse, serverProofBytes } from './handshake.ts'
+import { jsonCodec } from './json-codec.ts'
+import { parseRequest } from './requests.ts'
+import type { ContractInfo, HotPocketBackend, LedgerQuery, SubmissionStatus } from './types.ts'
+import { Content, HP_VERSION, hashBytes, keyBytes, type Message } from './values.ts'
 
 /** Each connection has its own rate of small requests, and may borrow from a rate that all connections share. */
 const OWN_REQUESTS = { perSecond: 10, burst: 100 }

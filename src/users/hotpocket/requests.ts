@@ -1,10 +1,10 @@
 /** Parses and validates the messages that a HotPocket 0.6 client sends after its handshake, in either codec. */
 
-import { isSimpleContainer } from '../../base/codec/structure.js'
-import { blake3 } from '../../base/crypto/index.js'
-import { isJsonObject } from '../../base/util/json.js'
-import { CHANNELS, type Channel, type LedgerQuery } from './types.js'
-import { asBuffer, type Codec } from './values.js'
+import { isSimpleContainer } from '../../base/codec/structure.ts'
+import { blake3 } from '../../base/crypto/index.ts'
+import { isJsonObject } from '../../base/util/json.ts'
+import { CHANNELS, type Channel, type LedgerQuery } from './types.ts'
+import { asBuffer, type Codec } from './values.ts'
 
 /** An id stays in memory while its request waits, and is repeated in each answer. */
 const ID_LENGTH = 1024

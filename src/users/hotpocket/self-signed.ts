@@ -6,10 +6,10 @@
 import { createHash, generateKeyPairSync, randomBytes, sign, X509Certificate } from 'node:crypto'
 import { createSecureContext } from 'node:tls'
 import type { Logger } from 'pino'
-import { replaceFile } from '../../base/util/durable-file.js'
-import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
-import { readCertificate, type TlsPaths } from '../server/certificate.js'
-import { ListenError, type TlsFiles } from '../server/port.js'
+import { replaceFile } from '../../base/util/durable-file.ts'
+import { errorCodeOf, messageOf } from '../../base/util/thrown.ts'
+import { readCertificate, type TlsPaths } from '../server/certificate.ts'
+import { ListenError, type TlsFiles } from '../server/port.ts'
 
 const TAG = {
   integer: 0x02,

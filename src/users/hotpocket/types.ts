@@ -1,11 +1,11 @@
 /**
  * The interface between the HotPocket 0.6 wire protocol and the node. `src/users/hotpocket/service` implements the backend.
  */
-import type { Signer } from '../../base/crypto/index.js'
-import type { Hash, PublicKey } from '../../base/model/index.js'
-import type { InputSource } from '../../engine/mempool/types.js'
-import type { Reads } from '../reads/types.js'
-import type { Message } from './values.js'
+import type { Signer } from '../../base/crypto/index.ts'
+import type { Hash, PublicKey } from '../../base/model/index.ts'
+import type { InputSource } from '../../engine/mempool/types.ts'
+import type { Reads } from '../reads/types.ts'
+import type { Message } from './values.ts'
 
 export const CHANNELS = ['ledger_event', 'unl_change', 'health_event'] as const
 export type Channel = (typeof CHANNELS)[number]

@@ -2,7 +2,7 @@
  * The value types and helpers that the JSON and BSON codecs share, for messages to and from HotPocket 0.6 clients.
  * protocols/hotpocket-users.md specifies the messages.
  */
-import type { Hash, PublicKey } from '../../base/model/index.js'
+import type { Hash, PublicKey } from '../../base/model/index.ts'
 
 /** Clients refuse a node whose version does not begin with 0.6. */
 export const HP_VERSION = '0.6.4'

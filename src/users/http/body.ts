@@ -4,11 +4,11 @@
  */
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import { createGunzip } from 'node:zlib'
-import type { Signal } from '../../base/util/light-signal.js'
-import { setExtensibleTimeout, TimeCredit } from '../../base/util/rates/pace.js'
-import { messageOf } from '../../base/util/thrown.js'
-import { fragmentsMax, type UserLimits } from '../../config/user-limits.js'
-import { badRequest, HttpError } from './errors.js'
+import type { Signal } from '../../base/util/light-signal.ts'
+import { setExtensibleTimeout, TimeCredit } from '../../base/util/rates/pace.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import { fragmentsMax, type UserLimits } from '../../config/user-limits.ts'
+import { badRequest, HttpError } from './errors.ts'
 
 export interface BodyOptions {
   limits: UserLimits

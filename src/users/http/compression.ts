@@ -2,9 +2,9 @@
 import { promisify } from 'node:util'
 import { brotliCompress, constants, gzip } from 'node:zlib'
 import Negotiator from 'negotiator'
-import { BoundedMap } from '../../base/util/collections/index.js'
-import { Mutex } from '../../base/util/mutex.js'
-import type { PageFile } from './types.js'
+import { BoundedMap } from '../../base/util/collections/index.ts'
+import { Mutex } from '../../base/util/mutex.ts'
+import type { PageFile } from './types.ts'
 
 const TEXT = /^text\/|[/+](json|xml|javascript|wasm)$|^font\/(ttf|otf)$/
 /** A smaller file fits into one packet anyway. */

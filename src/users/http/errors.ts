@@ -1,7 +1,7 @@
 /** The error that HTTP handlers throw. Its `effect` tells the caller whether the request may have run. */
 
 import type { OutgoingHttpHeaders } from 'node:http'
-import type { UserDuty } from '../server/conditions.js'
+import type { UserDuty } from '../server/conditions.ts'
 
 /**
  * What became of a request that has no answer.

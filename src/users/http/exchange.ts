@@ -5,15 +5,15 @@
  */
 
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http'
-import { LightSignal, type Signal, toAbortSignal } from '../../base/util/light-signal.js'
-import { setExtensibleTimeout, TimeCredit } from '../../base/util/rates/pace.js'
-import type { UserLimits } from '../../config/user-limits.js'
-import type { Integration } from '../integrations/types.js'
-import type { CutOff } from '../reads/types.js'
-import type { PublicConditions } from '../server/conditions.js'
-import { checkBodyHeaders, discardBody, hasBody, isGzip, readBody, unpackBody } from './body.js'
-import { HttpError } from './errors.js'
-import type { HttpShares } from './shares.js'
+import { LightSignal, type Signal, toAbortSignal } from '../../base/util/light-signal.ts'
+import { setExtensibleTimeout, TimeCredit } from '../../base/util/rates/pace.ts'
+import type { UserLimits } from '../../config/user-limits.ts'
+import type { Integration } from '../integrations/types.ts'
+import type { CutOff } from '../reads/types.ts'
+import type { PublicConditions } from '../server/conditions.ts'
+import { checkBodyHeaders, discardBody, hasBody, isGzip, readBody, unpackBody } from './body.ts'
+import { HttpError } from './errors.ts'
+import type { HttpShares } from './shares.ts'
 
 /** Large responses are written in pieces, so that a slow reader can be distinguished from a stalled one. */
 const PIECE_BYTES = 64 * 1024

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import { SetMap } from '../../base/util/collections/index.js'
+import { SetMap } from '../../base/util/collections/index.ts'
 
 /**
  * The keep-alive timeout. It must exceed the caller's own, or a new request could race with the close. Most connection

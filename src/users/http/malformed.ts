@@ -3,9 +3,9 @@
  * prints nothing. No response object exists for such a request, so the answer is written to the socket.
  */
 import { STATUS_CODES } from 'node:http'
-import { errorCodeOf } from '../../base/util/thrown.js'
-import { badRequest, HttpError } from './errors.js'
-import { API_HEADERS } from './router.js'
+import { errorCodeOf } from '../../base/util/thrown.ts'
+import { badRequest, HttpError } from './errors.ts'
+import { API_HEADERS } from './router.ts'
 
 const LENGTH = 'send one Content-Length with the number of bytes, or else Transfer-Encoding: chunked'
 const ADDRESS =

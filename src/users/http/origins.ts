@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http'
-import { HttpError } from './errors.js'
+import { HttpError } from './errors.ts'
 
 const LOCAL_HOST = /^(127(\.\d{1,3}){3}|\[::1\]|([\w-]+\.)*localhost\.?)(:\d+)?$/i
 /** Some browsers take these addresses for their own machine too. */

@@ -6,12 +6,12 @@
 
 import isFresh from 'fresh'
 import { lookup } from 'mrmime'
-import { orElse } from '../../base/util/thrown.js'
-import { CompressedFiles, chooseCoding, isCompressible } from './compression.js'
-import type { Exchange } from './exchange.js'
-import { hasHashedName } from './hashed-names.js'
-import { checkIfMatch, findRange } from './ranges.js'
-import type { HttpFallback, PageFile } from './types.js'
+import { orElse } from '../../base/util/thrown.ts'
+import { CompressedFiles, chooseCoding, isCompressible } from './compression.ts'
+import type { Exchange } from './exchange.ts'
+import { hasHashedName } from './hashed-names.ts'
+import { checkIfMatch, findRange } from './ranges.ts'
+import type { HttpFallback, PageFile } from './types.ts'
 
 /** A download holds this much memory, and no file descriptor, while it waits for its reader. */
 const PIECE_BYTES = 64 * 1024

@@ -1,7 +1,7 @@
 /** Handles the headers `Range`, `If-Range` and `If-Match`, with which a client resumes a download. */
 import parseRange from 'range-parser'
-import { HttpError } from './errors.js'
-import type { Exchange } from './exchange.js'
+import { HttpError } from './errors.ts'
+import type { Exchange } from './exchange.ts'
 
 /** Firefox resumes a download with `If-Match` in place of `If-Range`, and could otherwise mix two versions. @throws HttpError */
 export function checkIfMatch(exchange: Exchange, etag: string): void {

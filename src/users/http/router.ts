@@ -2,10 +2,10 @@
  * Routes an HTTP request that `HttpFront` has admitted. Paths below `/v1/` go to the node's API, with CORS. All others
  * go to the fallbacks, which serve the program's page or its web server. Errors are sent as JSON.
  */
-import { badRequest, HttpError } from './errors.js'
-import type { Exchange } from './exchange.js'
-import { hasOneHost, ONE_HOST, parseQuery, parseTarget } from './target.js'
-import { API_PREFIX, type HttpRoute, type HttpService } from './types.js'
+import { badRequest, HttpError } from './errors.ts'
+import type { Exchange } from './exchange.ts'
+import { hasOneHost, ONE_HOST, parseQuery, parseTarget } from './target.ts'
+import { API_PREFIX, type HttpRoute, type HttpService } from './types.ts'
 
 /** With these headers, a browser that opens a response treats it as data, and executes nothing in it. */
 export const INERT_HEADERS = {

@@ -3,13 +3,13 @@
  * nothing. See protocols/http.md, "Limits".
  */
 
-import type { PublicKey } from '../../base/model/index.js'
-import { BoundedMap, Counts } from '../../base/util/collections/index.js'
-import { PeerRates } from '../../base/util/rates/peer-rates.js'
-import type { UserLimits } from '../../config/user-limits.js'
-import type { Arrival } from '../server/connection-rates.js'
-import type { InputPacer } from '../server/input-pacer.js'
-import { HttpError } from './errors.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { BoundedMap, Counts } from '../../base/util/collections/index.ts'
+import { PeerRates } from '../../base/util/rates/peer-rates.ts'
+import type { UserLimits } from '../../config/user-limits.ts'
+import type { Arrival } from '../server/connection-rates.ts'
+import type { InputPacer } from '../server/input-pacer.ts'
+import { HttpError } from './errors.ts'
 
 /** Only the most recent addresses and users are remembered. */
 const REMEMBERED = 65_536

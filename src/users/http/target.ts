@@ -1,6 +1,6 @@
 /** Parses the target of an HTTP request, which is its path and query, and validates its `Host` header. */
 import type { IncomingMessage } from 'node:http'
-import { badRequest } from './errors.js'
+import { badRequest } from './errors.ts'
 
 const ABSOLUTE = /^https?:\/\/[^/?]*/i
 const ESCAPE = /%([0-9a-f]{2})/gi

@@ -1,9 +1,9 @@
 /** The interfaces through which the node plugs its API routes and the program's web page into the HTTP server. */
 
-import type { CutOff } from '../reads/types.js'
-import type { PublicConditions } from '../server/conditions.js'
-import type { HttpError } from './errors.js'
-import type { Exchange } from './exchange.js'
+import type { CutOff } from '../reads/types.ts'
+import type { PublicConditions } from '../server/conditions.ts'
+import type { HttpError } from './errors.ts'
+import type { Exchange } from './exchange.ts'
 
 /** Paths below this belong to the node, and all others to the program. */
 export const API_PREFIX = '/v1/'

@@ -11,14 +11,14 @@
  * The first half of the nonce names the key, and the second is a hash of the request. That tells an expiry which
  * another key has taken from a key that is reused for another request.
  */
-import { encodeRequestBatch } from '../../base/codec/request-batch.js'
-import { Signer, toHex } from '../../base/crypto/index.js'
-import type { Hash, Ledger, PublicKey } from '../../base/model/index.js'
-import { BoundedMap } from '../../base/util/collections/index.js'
-import { HttpError } from '../http/errors.js'
-import type { Requests } from '../requests/types.js'
-import type { IntegrationStore } from './store.js'
-import type { Integration, IntegrationOutcome, IntegrationRequest } from './types.js'
+import { encodeRequestBatch } from '../../base/codec/request-batch.ts'
+import { Signer, toHex } from '../../base/crypto/index.ts'
+import type { Hash, Ledger, PublicKey } from '../../base/model/index.ts'
+import { BoundedMap } from '../../base/util/collections/index.ts'
+import { HttpError } from '../http/errors.ts'
+import type { Requests } from '../requests/types.ts'
+import type { IntegrationStore } from './store.ts'
+import type { Integration, IntegrationOutcome, IntegrationRequest } from './types.ts'
 
 /** The series of a key without a time repeats with this period. It leaves room within the longest life of a batch. */
 const PERIOD_MS = 240_000

@@ -4,10 +4,10 @@
  */
 
 import * as v from 'valibot'
-import { checkPatterns } from '../../base/codec/events/topics.js'
-import { createKeyPair } from '../../base/crypto/index.js'
-import { isJsonObject, tryParseJson } from '../../base/util/json.js'
-import { ATTEMPTS_MAX, type Integration, WEBHOOK_METHODS, type WebhookSettings } from './types.js'
+import { checkPatterns } from '../../base/codec/events/topics.ts'
+import { createKeyPair } from '../../base/crypto/index.ts'
+import { isJsonObject, tryParseJson } from '../../base/util/json.ts'
+import { ATTEMPTS_MAX, type Integration, WEBHOOK_METHODS, type WebhookSettings } from './types.ts'
 
 /** The operator's mistake. Its message says what to do. */
 export class IntegrationError extends Error {}

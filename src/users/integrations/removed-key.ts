@@ -5,11 +5,11 @@
 import { randomBytes } from 'node:crypto'
 import { lstat, realpath } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { replaceFile } from '../../base/util/durable-file.js'
-import { ifThere } from '../../base/util/files.js'
-import { messageOf } from '../../base/util/thrown.js'
-import { IntegrationError } from './records.js'
-import type { Integration } from './types.js'
+import { replaceFile } from '../../base/util/durable-file.ts'
+import { ifThere } from '../../base/util/files.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import { IntegrationError } from './records.ts'
+import type { Integration } from './types.ts'
 
 /**
  * @param storePath the file of the integrations. The key stays on the volume to which that may be linked.

@@ -5,9 +5,9 @@
 import { randomUUID } from 'node:crypto'
 import { type FileHandle, open, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
-import { withOpen } from '../../base/util/files.js'
-import { HttpError } from '../http/errors.js'
-import type { Exchange } from '../http/exchange.js'
+import { withOpen } from '../../base/util/files.ts'
+import { HttpError } from '../http/errors.ts'
+import type { Exchange } from '../http/exchange.ts'
 
 /** Ten times the libraries' default for a file. */
 const BYTES_MAX = 2 ** 30

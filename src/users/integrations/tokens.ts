@@ -6,12 +6,12 @@
  * the tokens of other nodes too, which a misdirected call would bring. Without its prefix, only a token of this node
  * can be told from the values that an adapted server has issued.
  */
-import { badRequest, HttpError } from '../http/errors.js'
-import type { Exchange } from '../http/exchange.js'
-import { API_PREFIX } from '../http/types.js'
-import type { IntegrationStore } from './store.js'
-import { holdsTokenForm, holdsWholeToken, TOKEN_PREFIX } from './token-form.js'
-import type { Integration } from './types.js'
+import { badRequest, HttpError } from '../http/errors.ts'
+import type { Exchange } from '../http/exchange.ts'
+import { API_PREFIX } from '../http/types.ts'
+import type { IntegrationStore } from './store.ts'
+import { holdsTokenForm, holdsWholeToken, TOKEN_PREFIX } from './token-form.ts'
+import type { Integration } from './types.ts'
 
 /** A damaged prefix may end with hex digits, as `hpt%5F` does, so the last 64 of a run count. */
 const HEX_RUN = /(?<![0-9a-f])[0-9a-f]{64,}/gi

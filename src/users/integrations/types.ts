@@ -1,8 +1,8 @@
 /** An integration is a user for whom this node acts: the node holds the user's key. See protocols/integrations.md. */
-import type { PublicKey } from '../../base/model/index.js'
-import type { WebhookStart } from '../../base/model/webhook.js'
-import type { Signal } from '../../base/util/light-signal.js'
-import type { Outcome, Submission } from '../requests/types.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import type { WebhookStart } from '../../base/model/webhook.ts'
+import type { Signal } from '../../base/util/light-signal.ts'
+import type { Outcome, Submission } from '../requests/types.ts'
 
 export const WEBHOOK_METHODS = ['POST', 'PUT', 'PATCH', 'DELETE', 'GET'] as const
 export const ATTEMPTS_MAX = 10_000

@@ -5,14 +5,14 @@
 import { isUtf8 } from 'node:buffer'
 import { randomBytes } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
-import { encodeStep, NO_UPLOADS, NOT_TEXT, UPLOAD } from '../../base/codec/upload-steps.js'
-import { saysBehindJobs } from '../../base/model/stop.js'
-import { tryParseJson } from '../../base/util/json.js'
-import type { Signal } from '../../base/util/light-signal.js'
-import { backoffAfter } from '../../base/util/pause.js'
-import { errorOfRequest } from '../http/api/answers.js'
-import { HttpError } from '../http/errors.js'
-import type { Answered } from '../requests/types.js'
+import { encodeStep, NO_UPLOADS, NOT_TEXT, UPLOAD } from '../../base/codec/upload-steps.ts'
+import { saysBehindJobs } from '../../base/model/stop.ts'
+import { tryParseJson } from '../../base/util/json.ts'
+import type { Signal } from '../../base/util/light-signal.ts'
+import { backoffAfter } from '../../base/util/pause.ts'
+import { errorOfRequest } from '../http/api/answers.ts'
+import { HttpError } from '../http/errors.ts'
+import type { Answered } from '../requests/types.ts'
 
 /** After these, a step that may run twice is sent again. */
 const TRANSIENT = [409, 410, 429, 503, 504]

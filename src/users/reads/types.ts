@@ -3,8 +3,8 @@
  * alone, without consensus and without changing the state. `src/users/reads/service` implements it.
  */
 
-import type { PublicKey } from '../../base/model/index.js'
-import { CodedError } from '../../base/util/coded-error.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { CodedError } from '../../base/util/coded-error.ts'
 
 /**
  * - `off`: this node serves no reads.

@@ -3,9 +3,9 @@
  * outcomes that a batch can have. `src/users/requests/service` implements it.
  */
 
-import type { BatchOffer, BatchProof, RequestAnswer } from '../../base/model/index.js'
-import type { NoEffectProof } from '../../base/model/no-effect-proof.js'
-import type { Signal } from '../../base/util/light-signal.js'
+import type { BatchOffer, BatchProof, RequestAnswer } from '../../base/model/index.ts'
+import type { NoEffectProof } from '../../base/model/no-effect-proof.ts'
+import type { Signal } from '../../base/util/light-signal.ts'
 
 /** A batch of signed requests, as a transport has received it. */
 export interface Submission extends BatchOffer {

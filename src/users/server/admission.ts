@@ -4,10 +4,10 @@
  * handshakes or buffers pile up. `Listener` limits the raw sockets before that.
  */
 
-import { Counts } from '../../base/util/collections/index.js'
-import type { UserLimits } from '../../config/user-limits.js'
-import { CloseCode } from './close-codes.js'
-import type { Connection } from './connection.js'
+import { Counts } from '../../base/util/collections/index.ts'
+import type { UserLimits } from '../../config/user-limits.ts'
+import { CloseCode } from './close-codes.ts'
+import type { Connection } from './connection.ts'
 
 /** Limits the connections in their closing handshake. A further one terminates the oldest. */
 const CLOSING_MAX = 256

@@ -1,8 +1,8 @@
 /** Loads the TLS certificate of the users' ports, and picks up a renewed one without a restart. */
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import type { Logger } from 'pino'
-import { readTlsFile } from '../../base/util/tls-files.js'
-import type { TlsFiles } from './port.js'
+import { readTlsFile } from '../../base/util/tls-files.ts'
+import type { TlsFiles } from './port.ts'
 
 const POLL_MS = 60_000
 

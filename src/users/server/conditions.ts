@@ -4,7 +4,7 @@
  * network gets no reply at all, and its client must still name the reason when it gives up.
  */
 
-import type { UserNotice } from '../../base/model/user-notice.js'
+import type { UserNotice } from '../../base/model/user-notice.ts'
 
 const DUTIES = ['requests', 'reads'] as const
 const POLL_MS = 2000

@@ -1,6 +1,6 @@
-import { BoundedMap } from '../../base/util/collections/index.js'
-import { TokenBucket } from '../../base/util/rates/token-bucket.js'
-import type { UserLimits } from '../../config/user-limits.js'
+import { BoundedMap } from '../../base/util/collections/index.ts'
+import { TokenBucket } from '../../base/util/rates/token-bucket.ts'
+import type { UserLimits } from '../../config/user-limits.ts'
 
 /** Only the most recent addresses are remembered. The total rate still limits the others. */
 const ADDRESSES_MAX = 65_536

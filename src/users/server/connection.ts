@@ -15,12 +15,12 @@
 import { setMaxListeners } from 'node:events'
 import type { Socket } from 'node:net'
 import { WebSocket } from 'ws'
-import type { PublicKey, UserProof } from '../../base/model/index.js'
-import { TokenBucket } from '../../base/util/rates/token-bucket.js'
-import type { UserLimits } from '../../config/user-limits.js'
-import { CloseCode } from './close-codes.js'
-import { Transfers } from './transfers.js'
-import { closeCodeOf, type Receiver, type UserWebSocket, unfinishedBytesOf } from './web-socket.js'
+import type { PublicKey, UserProof } from '../../base/model/index.ts'
+import { TokenBucket } from '../../base/util/rates/token-bucket.ts'
+import type { UserLimits } from '../../config/user-limits.ts'
+import { CloseCode } from './close-codes.ts'
+import { Transfers } from './transfers.ts'
+import { closeCodeOf, type Receiver, type UserWebSocket, unfinishedBytesOf } from './web-socket.ts'
 
 /** Limits pings and unsolicited pongs. An excess pauses reading, for a time that grows with the excess. */
 const PINGS_PER_MINUTE = 120

@@ -1,10 +1,10 @@
 import type { Logger } from 'pino'
-import type { PublicKey } from '../../base/model/index.js'
-import type { PeerRates } from '../../base/util/rates/peer-rates.js'
-import type { UserLimits } from '../../config/user-limits.js'
-import type { Connection } from './connection.js'
-import { RaisedLimits } from './raised-limits.js'
-import { createUserRates } from './user-rates.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import type { PeerRates } from '../../base/util/rates/peer-rates.ts'
+import type { UserLimits } from '../../config/user-limits.ts'
+import type { Connection } from './connection.ts'
+import { RaisedLimits } from './raised-limits.ts'
+import { createUserRates } from './user-rates.ts'
 
 const LOG_EVERY_MS = 60_000
 

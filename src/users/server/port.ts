@@ -8,11 +8,11 @@ import { once } from 'node:events'
 import { createServer, type Server as HttpServer, type IncomingMessage, type RequestListener } from 'node:http'
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:https'
 import { type AddressInfo, createServer as createTcpServer, type Server, type Socket } from 'node:net'
-import { CodedError } from '../../base/util/coded-error.js'
-import { internalsOf } from '../../base/util/internals.js'
-import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
-import { hasBody } from '../http/body.js'
-import { ReadLag } from './read-lag.js'
+import { CodedError } from '../../base/util/coded-error.ts'
+import { internalsOf } from '../../base/util/internals.ts'
+import { errorCodeOf, messageOf } from '../../base/util/thrown.ts'
+import { hasBody } from '../http/body.ts'
+import { ReadLag } from './read-lag.ts'
 
 export interface TlsFiles {
   /** PEM. */

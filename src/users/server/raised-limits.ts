@@ -1,8 +1,8 @@
 import type { Logger } from 'pino'
-import type { PublicKey } from '../../base/model/index.js'
-import type { PeerRates } from '../../base/util/rates/peer-rates.js'
-import { DEFAULT_USER_LIMITS, NEW_MESSAGE_BYTES, type UserLimits } from '../../config/user-limits.js'
-import { createUserRates } from './user-rates.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import type { PeerRates } from '../../base/util/rates/peer-rates.ts'
+import { DEFAULT_USER_LIMITS, NEW_MESSAGE_BYTES, type UserLimits } from '../../config/user-limits.ts'
+import { createUserRates } from './user-rates.ts'
 
 const { messagesPerMinute } = DEFAULT_USER_LIMITS
 

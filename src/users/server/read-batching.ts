@@ -1,4 +1,4 @@
-import type { Connection } from './connection.js'
+import type { Connection } from './connection.ts'
 
 /** Reading resumes after this time even if no ledger closes, so that pings and reads are still answered. */
 const HOLD_MAX_MS = 100

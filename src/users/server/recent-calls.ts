@@ -5,10 +5,10 @@
  * Anybody can make a buggy program fail, and keys cost nothing. So each address has one vote, however much it sends.
  */
 
-import { STOP_REASONS } from '../../base/model/retry.js'
-import { BoundedMap } from '../../base/util/collections/index.js'
-import { addressGroupOf } from '../../base/util/rates/address.js'
-import type { Outcome } from '../requests/types.js'
+import { STOP_REASONS } from '../../base/model/retry.ts'
+import { BoundedMap } from '../../base/util/collections/index.ts'
+import { addressGroupOf } from '../../base/util/rates/address.ts'
+import type { Outcome } from '../requests/types.ts'
 
 /** These are small, so that a few calls show a fault or its repair. */
 const KEPT = { addresses: 20, callsOfAddress: 5 }

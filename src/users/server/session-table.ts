@@ -2,9 +2,9 @@
  * Maps each connected user to their connections. `UserServer` uses it to deliver outputs, and to supply the sorted list
  * of users that goes into a proposal.
  */
-import type { ProposalUser, PublicKey } from '../../base/model/index.js'
-import { SetMap } from '../../base/util/collections/index.js'
-import type { Connection } from './connection.js'
+import type { ProposalUser, PublicKey } from '../../base/model/index.ts'
+import { SetMap } from '../../base/util/collections/index.ts'
+import type { Connection } from './connection.ts'
 
 /** The connections of each user, and the users sorted by key. */
 export class SessionTable<T extends { connection: Connection }> {

@@ -7,7 +7,7 @@
  */
 import type { Socket } from 'node:net'
 import type { WebSocket } from 'ws'
-import { encodeReport, PIECE_BYTES, REPORT } from '../../base/codec/transfers.js'
+import { encodeReport, PIECE_BYTES, REPORT } from '../../base/codec/transfers.ts'
 
 /** A message that arrives within this time causes no report. */
 const REPORT_EVERY_MS = 1000

@@ -1,10 +1,10 @@
 /** The options and the status of `UserServer`. */
 import type { Logger } from 'pino'
-import type { Hash, PublicKey } from '../../base/model/index.js'
-import type { UserLimits } from '../../config/user-limits.js'
-import type { HttpService, HttpStatus } from '../http/types.js'
-import type { TlsFiles } from './port.js'
-import type { InputHandler, UserProtocol } from './user-protocol.js'
+import type { Hash, PublicKey } from '../../base/model/index.ts'
+import type { UserLimits } from '../../config/user-limits.ts'
+import type { HttpService, HttpStatus } from '../http/types.ts'
+import type { TlsFiles } from './port.ts'
+import type { InputHandler, UserProtocol } from './user-protocol.ts'
 
 export interface HotPocketPort {
   port: number

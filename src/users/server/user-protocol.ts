@@ -4,9 +4,9 @@
  * its messages.
  */
 
-import type { PublicKey } from '../../base/model/index.js'
-import type { UserNotice } from '../../base/model/user-notice.js'
-import type { InputSource } from '../../engine/mempool/types.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import type { UserNotice } from '../../base/model/user-notice.ts'
+import type { InputSource } from '../../engine/mempool/types.ts'
 
 export type { UserNotice }
 

@@ -1,4 +1,4 @@
-import { PeerRates } from '../../base/util/rates/peer-rates.js'
+import { PeerRates } from '../../base/util/rates/peer-rates.ts'
 
 /** A rate refills within a minute, and a node serves fewer users than this in that time. */
 const USERS_MAX = 65_536

@@ -3,9 +3,9 @@
  * count against the memory limit, and it explains the close codes that the library sends by itself.
  */
 import { WebSocket } from 'ws'
-import { internalsOf } from '../../base/util/internals.js'
-import { fragmentsMax } from '../../config/user-limits.js'
-import { CloseCode } from './close-codes.js'
+import { internalsOf } from '../../base/util/internals.ts'
+import { fragmentsMax } from '../../config/user-limits.ts'
+import { CloseCode } from './close-codes.ts'
 
 /** The memory overhead of each read. */
 const READ_COST_BYTES = 512

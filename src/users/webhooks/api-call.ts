@@ -8,9 +8,9 @@
  * Proxies and servers may decode a path before they route it, so a segment must be harmless in its decoded form too.
  */
 
-import { isJsonObject, tryParseJson } from '../../base/util/json.js'
-import { orElse } from '../../base/util/thrown.js'
-import type { WebhookSettings } from '../integrations/types.js'
+import { isJsonObject, tryParseJson } from '../../base/util/json.ts'
+import { orElse } from '../../base/util/thrown.ts'
+import type { WebhookSettings } from '../integrations/types.ts'
 
 /** The event describes no valid call. The message goes into a reply, so it quotes nothing of the operator's URL. */
 export class InvalidCall extends Error {}

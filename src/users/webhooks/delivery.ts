@@ -5,14 +5,14 @@
  * With `maxAttempts`, a call that keeps getting 5xx is given up. One call cannot show whether the fault is its own or
  * the whole service's, so the next is not given up within a day: an outage costs one call a day.
  */
-import type { WebhookAttempt } from '../../base/model/webhook.js'
-import { DAY_MS } from '../../base/util/duration.js'
-import { formatCount } from '../../base/util/format.js'
-import type { Webhook } from '../integrations/types.js'
-import { InvalidCall } from './api-call.js'
-import { encodeDelivery, encodeReply } from './messages.js'
-import { isSuccess, type Receiver, targetOf } from './receiver.js'
-import { excerptOf } from './secrets.js'
+import type { WebhookAttempt } from '../../base/model/webhook.ts'
+import { DAY_MS } from '../../base/util/duration.ts'
+import { formatCount } from '../../base/util/format.ts'
+import type { Webhook } from '../integrations/types.ts'
+import { InvalidCall } from './api-call.ts'
+import { encodeDelivery, encodeReply } from './messages.ts'
+import { isSuccess, type Receiver, targetOf } from './receiver.ts'
+import { excerptOf } from './secrets.ts'
 import {
   DeliveryError,
   type OwedReply,
@@ -20,7 +20,7 @@ import {
   type Replier,
   type WebhookEvent,
   type WebhookResponse
-} from './types.js'
+} from './types.ts'
 
 /** Bad credentials, timeouts, locks and rate limits: time or the operator can cure these. */
 const CURABLE = [401, 403, 407, 408, 421, 423, 425, 429]

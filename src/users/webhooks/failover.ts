@@ -10,8 +10,8 @@
  * operator has since chosen other topics or another cursor.
  */
 import * as v from 'valibot'
-import { type Cursor, isBefore, parseCursor } from '../../base/codec/events/cursor.js'
-import { PROGRESS } from './types.js'
+import { type Cursor, isBefore, parseCursor } from '../../base/codec/events/cursor.ts'
+import { PROGRESS } from './types.ts'
 
 /** What a node tells its partner about a shared webhook. */
 export const HOOK_REPORT = v.object({

@@ -1,12 +1,12 @@
 /** The bytes of a delivery, as the Standard Webhooks specification has them, and those of a reply. */
 import { isUtf8 } from 'node:buffer'
 import { createHmac } from 'node:crypto'
-import { VERSION } from '../../base/util/package.js'
-import type { Webhook } from '../integrations/types.js'
-import { type Call, parseCall } from './api-call.js'
-import { targetOf } from './receiver.js'
-import { findLeak, SECRET_PREFIX } from './secrets.js'
-import { DeliveryError, type WebhookEvent, type WebhookResponse } from './types.js'
+import { VERSION } from '../../base/util/package.ts'
+import type { Webhook } from '../integrations/types.ts'
+import { type Call, parseCall } from './api-call.ts'
+import { targetOf } from './receiver.ts'
+import { findLeak, SECRET_PREFIX } from './secrets.ts'
+import { DeliveryError, type WebhookEvent, type WebhookResponse } from './types.ts'
 
 /** The time tells ledgers of the same number apart, in another network or after a restore. An id must have no dot. */
 export const eventIdOf = (seq: number, timeMs: number, index: number): string => `evt_${seq}_${timeMs}_${index}`

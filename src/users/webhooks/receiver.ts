@@ -8,11 +8,11 @@
 import http, { type ClientRequest, type IncomingMessage } from 'node:http'
 import https from 'node:https'
 import type { Socket } from 'node:net'
-import { openSocket } from '../../base/net/open-socket.js'
-import { configuredHosts } from '../../base/net/proxy-tunnel.js'
-import { errorCodeOf, messageOf } from '../../base/util/thrown.js'
-import type { WebhookSettings } from '../integrations/types.js'
-import { DeliveryError, type WebhookResponse } from './types.js'
+import { openSocket } from '../../base/net/open-socket.ts'
+import { configuredHosts } from '../../base/net/proxy-tunnel.ts'
+import { errorCodeOf, messageOf } from '../../base/util/thrown.ts'
+import type { WebhookSettings } from '../integrations/types.ts'
+import { DeliveryError, type WebhookResponse } from './types.ts'
 
 export const CALL_LIMITS = {
   /** For the whole call. The specification recommends 15 to 30 s. */

@@ -1,5 +1,5 @@
 /** Keeps a webhook's secrets out of the ledgers and off the operator's screen, if a response repeats them. */
-import type { Webhook } from '../integrations/types.js'
+import type { Webhook } from '../integrations/types.ts'
 
 export const SECRET_PREFIX = 'whsec_'
 /** The names of the headers and query parameters that carry credentials. */

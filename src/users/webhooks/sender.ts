@@ -6,17 +6,17 @@
  * a crash repeats the last events, and loses none. A halt between a response and its reply keeps that response.
  */
 import type { Logger } from 'pino'
-import { type Cursor, isBefore, parseCursor } from '../../base/codec/events/cursor.js'
-import type { WebhookAttempt, WebhookFault, WebhookStatus } from '../../base/model/webhook.js'
-import { DAY_MS } from '../../base/util/duration.js'
-import { backoffAfter, pause } from '../../base/util/pause.js'
-import type { EventService } from '../events/types.js'
-import type { Integration, Webhook } from '../integrations/types.js'
-import { isCall } from './api-call.js'
-import { type Delivered, Delivery } from './delivery.js'
-import { Receiver } from './receiver.js'
-import { follow } from './stream.js'
-import { DeliveryError, type OwedReply, type Progress, type Replier, type WebhookEvent } from './types.js'
+import { type Cursor, isBefore, parseCursor } from '../../base/codec/events/cursor.ts'
+import type { WebhookAttempt, WebhookFault, WebhookStatus } from '../../base/model/webhook.ts'
+import { DAY_MS } from '../../base/util/duration.ts'
+import { backoffAfter, pause } from '../../base/util/pause.ts'
+import type { EventService } from '../events/types.ts'
+import type { Integration, Webhook } from '../integrations/types.ts'
+import { isCall } from './api-call.ts'
+import { type Delivered, Delivery } from './delivery.ts'
+import { Receiver } from './receiver.ts'
+import { follow } from './stream.ts'
+import { DeliveryError, type OwedReply, type Progress, type Replier, type WebhookEvent } from './types.ts'
 
 /** Later events wait for a failing one, so the pause stays far shorter than the hours that the specification suggests. */
 const BACK_OFF = { firstMs: 500, mostMs: 120_000, jitter: 0.2 }

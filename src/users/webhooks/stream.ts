@@ -2,11 +2,11 @@
  * Turns a subscription at the node's own event hub into an iterator. The hub writes its next chunk only when the last
  * one has been consumed, so a backlog stays in the ledger store and takes no memory.
  */
-import { parseCursor } from '../../base/codec/events/cursor.js'
-import { parseJson } from '../../base/util/json.js'
-import type { EventService, Status, StreamFormat, Subscriber } from '../events/types.js'
-import { eventIdOf } from './messages.js'
-import type { WebhookEvent } from './types.js'
+import { parseCursor } from '../../base/codec/events/cursor.ts'
+import { parseJson } from '../../base/util/json.ts'
+import type { EventService, Status, StreamFormat, Subscriber } from '../events/types.ts'
+import { eventIdOf } from './messages.ts'
+import type { WebhookEvent } from './types.ts'
 
 export type Message = Status | { type: 'event'; event: WebhookEvent; cursor: string; isPublic: boolean }
 

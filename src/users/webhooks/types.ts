@@ -1,7 +1,7 @@
 /** The interfaces between a webhook's sender, its receiver, and the node. See protocols/webhooks.md. */
 import * as v from 'valibot'
-import { parseCursor } from '../../base/codec/events/cursor.js'
-import { WEBHOOK_STOPS } from '../../base/model/webhook.js'
+import { parseCursor } from '../../base/codec/events/cursor.ts'
+import { WEBHOOK_STOPS } from '../../base/model/webhook.ts'
 
 export interface WebhookEvent {
   /** The same at every attempt and at every node. */

@@ -1,11 +1,11 @@
 /** Finds the waiting events that a change of a webhook would drop, so that its operator can be told first. */
-import { covers } from '../../base/codec/events/topics.js'
-import type { EventService } from '../events/types.js'
-import type { WebhookSettings } from '../integrations/types.js'
-import { isCall } from './api-call.js'
-import type { Sender } from './sender.js'
-import { follow } from './stream.js'
-import type { WebhookEvent } from './types.js'
+import { covers } from '../../base/codec/events/topics.ts'
+import type { EventService } from '../events/types.ts'
+import type { WebhookSettings } from '../integrations/types.ts'
+import { isCall } from './api-call.ts'
+import type { Sender } from './sender.ts'
+import { follow } from './stream.ts'
+import type { WebhookEvent } from './types.ts'
 
 /** A renewal waits for the count, and may be revoking a leaked token. */
 const COUNT_MS = 2000

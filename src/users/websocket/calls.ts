@@ -6,10 +6,10 @@
  * cancellation. See protocols/users.md, "Calls".
  */
 
-import type { PublicKey } from '../../base/model/index.js'
-import { LightSignal, type Signal } from '../../base/util/light-signal.js'
-import { CloseCode } from '../server/close-codes.js'
-import type { ProtocolLink, UserNotice } from '../server/user-protocol.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import { LightSignal, type Signal } from '../../base/util/light-signal.ts'
+import { CloseCode } from '../server/close-codes.ts'
+import type { ProtocolLink, UserNotice } from '../server/user-protocol.ts'
 
 /** A call and each of its replies begin with the tag of 16 bytes and an id of 4 bytes. */
 const TAG_BYTES = 16

@@ -2,8 +2,8 @@
  * The WebSocket call that tells whether the contract answers frames. A client that sends lines needs frames to match
  * each line with its answer, and must not send them to a contract without a library. See protocols/users.md, "Calls".
  */
-import { FORM_CALL } from '../../base/codec/frames.js'
-import type { Call, CallService } from './calls.js'
+import { FORM_CALL } from '../../base/codec/frames.ts'
+import type { Call, CallService } from './calls.ts'
 
 export class FormCalls implements CallService {
   readonly kind = FORM_CALL

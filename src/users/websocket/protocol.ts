@@ -7,14 +7,14 @@
  * calls (calls.ts), whose messages begin with a random tag. See protocols/users.md.
  */
 
-import { isJsonObject, tryParseJson } from '../../base/util/json.js'
-import { TurnBudget } from '../../base/util/rates/turn-budget.js'
-import { READS_PER_USER, type Reads } from '../reads/types.js'
-import { CloseCode } from '../server/close-codes.js'
-import type { UserConditions } from '../server/conditions.js'
-import type { ProtocolLink, ProtocolSession, UserNotice, UserProtocol } from '../server/user-protocol.js'
-import { type CallService, OpenCalls } from './calls.js'
-import { PrototypeReads } from './reads.js'
+import { isJsonObject, tryParseJson } from '../../base/util/json.ts'
+import { TurnBudget } from '../../base/util/rates/turn-budget.ts'
+import { READS_PER_USER, type Reads } from '../reads/types.ts'
+import { CloseCode } from '../server/close-codes.ts'
+import type { UserConditions } from '../server/conditions.ts'
+import type { ProtocolLink, ProtocolSession, UserNotice, UserProtocol } from '../server/user-protocol.ts'
+import { type CallService, OpenCalls } from './calls.ts'
+import { PrototypeReads } from './reads.ts'
 
 /** The version in every JSON message of the node. */
 const HOTPOCKET_VERSION = 0.1

@@ -5,10 +5,10 @@
  * shown, and the client sends the ledger that its next reads must include. Reads thus never go back in time when a
  * client changes nodes. See protocols/users.md, "Reads".
  */
-import type { PublicKey } from '../../base/model/index.js'
-import type { ReadError, Reads } from '../reads/types.js'
-import { CloseCode } from '../server/close-codes.js'
-import type { ProtocolLink, UserNotice } from '../server/user-protocol.js'
+import type { PublicKey } from '../../base/model/index.ts'
+import type { ReadError, Reads } from '../reads/types.ts'
+import { CloseCode } from '../server/close-codes.ts'
+import type { ProtocolLink, UserNotice } from '../server/user-protocol.ts'
 
 /** A request and its answer both begin with the tag of 16 bytes and an id of 4 bytes. */
 export const HEAD_BYTES = 20

@@ -3,11 +3,11 @@
  * rate, hands the batch to the node's `Requests` service, and encodes the outcome. See protocols/users.md, "Signed
  * requests".
  */
-import { CodecError } from '../../base/codec/error.js'
-import { REQUEST_BATCH, scanRequestBatch } from '../../base/codec/request-batch.js'
-import type { Hash, PublicKey } from '../../base/model/index.js'
-import type { Answered, Outcome, Requests } from '../requests/types.js'
-import type { Call, CallService } from './calls.js'
+import { CodecError } from '../../base/codec/error.ts'
+import { REQUEST_BATCH, scanRequestBatch } from '../../base/codec/request-batch.ts'
+import type { Hash, PublicKey } from '../../base/model/index.ts'
+import type { Answered, Outcome, Requests } from '../requests/types.ts'
+import type { Call, CallService } from './calls.ts'
 
 const WANTS_RECEIPTS = 1
 /** The batch is of another user than the connection, and that user's key follows it. */

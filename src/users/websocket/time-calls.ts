@@ -3,8 +3,8 @@
  * needs it to sign requests that have not already expired, without trusting one node. See protocols/outcomes.md,
  * "Proving the time".
  */
-import type { TimeProof } from '../../base/model/no-effect-proof.js'
-import type { Call, CallService } from './calls.js'
+import type { TimeProof } from '../../base/model/no-effect-proof.ts'
+import type { Call, CallService } from './calls.ts'
 
 export class TimeCalls implements CallService {
   readonly kind = 3

@@ -1,12 +1,12 @@
 /** The public interfaces, each reduced to what its manual says about the fate of a call. */
 import { randomUUID } from 'node:crypto'
 import type { WebSocket } from 'ws'
-import { STOP_REASONS } from '../../../src/base/model/stop.js'
-import type { HotPocketClient, HotPocketClientError } from '../../../src/client/node.js'
-import type { NodeProcess } from '../../helpers/node-process.js'
-import type { Random } from '../../sim/random.js'
-import type { Build } from '../build.js'
-import type { Call, Outcome } from './history.js'
+import { STOP_REASONS } from '../../../src/base/model/stop.ts'
+import type { HotPocketClient, HotPocketClientError } from '../../../src/client/node.ts'
+import type { NodeProcess } from '../../helpers/node-process.ts'
+import type { Random } from '../../sim/random.ts'
+import type { Build } from '../build.ts'
+import type { Call, Outcome } from './history.ts'
 
 export type Reply = Pick<Call, 'outcome' | 'session' | 'node' | 'volley'>
 

@@ -1,6 +1,6 @@
 /** How the register's commands and answers are spelled for a contract, and for a web server under the http adapter. */
-import type { Caller, Reply } from './callers.js'
-import type { Outcome } from './history.js'
+import type { Caller, Reply } from './callers.ts'
+import type { Outcome } from './history.ts'
 
 export interface Dialect {
   hasJobs: boolean

@@ -1,11 +1,11 @@
 /** Asks a healed network what it holds in the end. */
 import { setTimeout as delay } from 'node:timers/promises'
-import type { NodeProcess } from '../../helpers/node-process.js'
-import type { Watch } from '../watch.js'
-import { post } from './callers.js'
-import type { Dialect } from './dialects.js'
-import type { FinalState, History } from './history.js'
-import { CELLS, type Look, messageOf } from './register.js'
+import type { NodeProcess } from '../../helpers/node-process.ts'
+import type { Watch } from '../watch.ts'
+import { post } from './callers.ts'
+import type { Dialect } from './dialects.ts'
+import type { FinalState, History } from './history.ts'
+import { CELLS, type Look, messageOf } from './register.ts'
 
 const PAGE = 5000
 const CALL_MS = 120_000

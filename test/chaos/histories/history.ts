@@ -1,5 +1,5 @@
 /** What the users of a network have seen. The workload writes it, and the model needs nothing else. */
-import type { Command } from './register.js'
+import type { Command } from './register.ts'
 
 export interface Outcome {
   /**

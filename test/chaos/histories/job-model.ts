@@ -1,7 +1,7 @@
 /** Checks the register's log of events against a plain queue of jobs, which is sorted by their times. */
-import type { History } from './history.js'
-import type { Finding, Rule } from './model.js'
-import { BURST, JOBS, type JobKind, type Write } from './register.js'
+import type { History } from './history.ts'
+import type { Finding, Rule } from './model.ts'
+import { BURST, JOBS, type JobKind, type Write } from './register.ts'
 
 export function checkJobs({ calls, events, order }: History): Finding[] {
   if (events === undefined) return []

@@ -4,9 +4,9 @@
  * To search all orders would take too long, so the contract proposes one. Nothing of it is believed: the model runs that
  * order on its own register, and compares every answer. A wrong proposal can thus fail a history, but never pass one.
  */
-import type { Call, History } from './history.js'
-import { checkJobs } from './job-model.js'
-import { type Command, ENDINGS, positionOf, Register, type ReplyKind, type Write } from './register.js'
+import type { Call, History } from './history.ts'
+import { checkJobs } from './job-model.ts'
+import { type Command, ENDINGS, positionOf, Register, type ReplyKind, type Write } from './register.ts'
 
 export type Rule =
   | 'invented write'

@@ -1,9 +1,9 @@
 /** A client that reads and subscribes, as a page does, and stays open while the whole network is restored. */
-import { waitUntil } from '../../helpers/wait.js'
-import type { Caller, LibraryCaller } from './callers.js'
-import { type Dialect, speaking } from './dialects.js'
-import type { Finding } from './model.js'
-import { messageOf } from './register.js'
+import { waitUntil } from '../../helpers/wait.ts'
+import type { Caller, LibraryCaller } from './callers.ts'
+import { type Dialect, speaking } from './dialects.ts'
+import type { Finding } from './model.ts'
+import { messageOf } from './register.ts'
 
 /** A node's heartbeat is due several times within this. */
 const RECOVERY_MS = 120_000

@@ -3,11 +3,11 @@ import { execFile } from 'node:child_process'
 import { rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import type { BackupResult } from '../../../src/operator/admin-api/index.js'
-import type { RestoreReport } from '../../../src/operator/backup/index.js'
-import type { ChaosNetwork } from '../network.js'
-import type { Timeline } from '../timeline.js'
-import type { Finding } from './model.js'
+import type { BackupResult } from '../../../src/operator/admin-api/index.ts'
+import type { RestoreReport } from '../../../src/operator/backup/index.ts'
+import type { ChaosNetwork } from '../network.ts'
+import type { Timeline } from '../timeline.ts'
+import type { Finding } from './model.ts'
 
 export interface Backup extends BackupResult {
   node: number

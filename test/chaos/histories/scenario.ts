@@ -1,7 +1,7 @@
 /** What a seed decides for a run of the checker: the network, and what its operators do beside the faults. */
-import { QUIET_ROUNDTIME_MS } from '../../../src/base/model/pace.js'
-import { Random } from '../../sim/random.js'
-import { drawManifest, FAULT_KINDS, type Manifest } from '../manifest.js'
+import { QUIET_ROUNDTIME_MS } from '../../../src/base/model/pace.ts'
+import { Random } from '../../sim/random.ts'
+import { drawManifest, FAULT_KINDS, type Manifest } from '../manifest.ts'
 
 /** The small disks have no room for large requests, and a node of another version serves no users of this network. */
 export const HISTORY_FAULTS = FAULT_KINDS.filter((kind) => kind !== 'disk-full' && kind !== 'version')

@@ -1,6 +1,6 @@
-import type { Call } from './history.js'
-import type { Finding } from './model.js'
-import type { HistoryOutcome } from './run.js'
+import type { Call } from './history.ts'
+import type { Finding } from './model.ts'
+import type { HistoryOutcome } from './run.ts'
 
 function add(counts: Map<string, number>, key: string, count = 1): void {
   counts.set(key, (counts.get(key) ?? 0) + count)

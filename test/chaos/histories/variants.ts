@@ -2,9 +2,9 @@ import { execFile, spawnSync } from 'node:child_process'
 import { cp, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { PUBLIC_EVENTS_FILE } from '../../../src/governance/programs/public-events.js'
-import type { Build } from '../build.js'
-import { drawNames } from './visitors.js'
+import { PUBLIC_EVENTS_FILE } from '../../../src/governance/programs/public-events.ts'
+import type { Build } from '../build.ts'
+import { drawNames } from './visitors.ts'
 
 const LIBRARIES = {
   python: { source: 'register.py', target: 'bin/contract.py', tool: ['python3', '--version'] },

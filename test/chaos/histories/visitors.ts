@@ -9,9 +9,9 @@
  *   POST /api/login          stores nothing
  */
 import { setTimeout as delay } from 'node:timers/promises'
-import { Random } from '../../sim/random.js'
-import type { Call, Outcome } from './history.js'
-import type { Finding } from './model.js'
+import { Random } from '../../sim/random.ts'
+import type { Call, Outcome } from './history.ts'
+import type { Finding } from './model.ts'
 
 const METHODS = { book: 'GET', row: 'GET', file: 'GET', note: 'POST', login: 'POST' } as const
 type Page = keyof typeof METHODS

@@ -2,7 +2,7 @@
  * Checks what the receivers of webhooks have seen, and which replies have run, against the register's order of writes.
  * Each write emits one event, so that order says what every webhook must deliver. model.ts checks the order itself.
  */
-import type { Finding, Rule } from './model.js'
+import type { Finding, Rule } from './model.ts'
 
 /** One request that has reached the receiver. */
 export interface Delivery {

@@ -1,15 +1,15 @@
 /** A user who keeps each answer and ticket, and later asks nodes for the old answers, events and receipts. */
 import { basename } from 'node:path'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import type { HotPocketClient } from '../../../src/client/node.js'
-import type { RequestRow } from '../../../src/operator/admin-api/request-list.js'
-import type { NodeProcess } from '../../helpers/node-process.js'
-import type { Random } from '../../sim/random.js'
-import type { Build } from '../build.js'
-import { fullIdAt } from './callers.js'
-import type { Call } from './history.js'
-import type { Finding } from './model.js'
-import { CELLS, messageOf, type Write } from './register.js'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import type { HotPocketClient } from '../../../src/client/node.ts'
+import type { RequestRow } from '../../../src/operator/admin-api/request-list.ts'
+import type { NodeProcess } from '../../helpers/node-process.ts'
+import type { Random } from '../../sim/random.ts'
+import type { Build } from '../build.ts'
+import { fullIdAt } from './callers.ts'
+import type { Call } from './history.ts'
+import type { Finding } from './model.ts'
+import { CELLS, messageOf, type Write } from './register.ts'
 
 /** A node rations the search for an old ticket, so each is asked only for the oldest receipt and for this many others. */
 const DRAWN_RECEIPTS = 3

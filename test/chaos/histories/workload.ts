@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { Random } from '../../sim/random.js'
-import type { Caller, Reply } from './callers.js'
-import type { Call } from './history.js'
+import { Random } from '../../sim/random.ts'
+import type { Caller, Reply } from './callers.ts'
+import type { Call } from './history.ts'
 import {
   CELLS,
   type Command,
@@ -12,7 +12,7 @@ import {
   type Look,
   messageOf,
   type Write
-} from './register.js'
+} from './register.ts'
 
 /** Each user does several things at a time. One lane makes no requests, so it goes on while the others wait. */
 const LANES = [{ requests: 1 }, { requests: 1 }, { requests: 0 }]

@@ -1,5 +1,5 @@
 /** Draws a small server, as the table that server.py follows, and a visit to it. */
-import type { Random } from '../../sim/random.js'
+import type { Random } from '../../sim/random.ts'
 
 const MIB = 2 ** 20
 const SAFE = ['GET', 'HEAD', 'OPTIONS', 'PROPFIND']

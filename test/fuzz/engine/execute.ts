@@ -1,4 +1,4 @@
-import { Finding, type Target } from './target.js'
+import { Finding, type Target } from './target.ts'
 
 /** What an input led to: `kind` tells outcomes apart, without the numbers and names in a message. */
 export interface Outcome {

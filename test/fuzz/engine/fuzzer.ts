@@ -1,13 +1,13 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { Random } from '../../sim/random.js'
-import { readCorpus } from './corpus.js'
-import type { Coverage } from './coverage.js'
-import { execute, executeForMemory, isSuspicious, type Outcome } from './execute.js'
-import { minimise } from './minimise.js'
-import { mutate } from './mutate/mutate.js'
-import { Finding, type Target, type TargetEntry } from './target.js'
+import { Random } from '../../sim/random.ts'
+import { readCorpus } from './corpus.ts'
+import type { Coverage } from './coverage.ts'
+import { execute, executeForMemory, isSuspicious, type Outcome } from './execute.ts'
+import { minimise } from './minimise.ts'
+import { mutate } from './mutate/mutate.ts'
+import { Finding, type Target, type TargetEntry } from './target.ts'
 
 export interface FuzzOptions {
   seed: number

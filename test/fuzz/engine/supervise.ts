@@ -1,5 +1,5 @@
 import { Worker } from 'node:worker_threads'
-import { CURRENT_HEAD_BYTES, type WorkerMessage, type WorkerTask } from './worker-task.js'
+import { CURRENT_HEAD_BYTES, type WorkerMessage, type WorkerTask } from './worker-task.ts'
 
 /** Longer than anything that is not stuck, on a machine that others use as well. */
 const HANG_MS = 20_000

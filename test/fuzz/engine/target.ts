@@ -1,4 +1,4 @@
-import type { Random } from '../../sim/random.js'
+import type { Random } from '../../sim/random.ts'
 
 /** A class whose errors a target may throw. */
 export type ErrorClass = abstract new (...args: never[]) => Error

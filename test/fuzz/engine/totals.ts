@@ -1,8 +1,8 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { FINDINGS_DIR } from './corpus.js'
-import type { RunSummary } from './supervise.js'
-import type { TargetEntry } from './target.js'
+import { FINDINGS_DIR } from './corpus.ts'
+import type { RunSummary } from './supervise.ts'
+import type { TargetEntry } from './target.ts'
 
 interface Total {
   executions: number

@@ -1,9 +1,9 @@
 import { setImmediate } from 'node:timers/promises'
 import { parentPort, workerData } from 'node:worker_threads'
-import { TARGETS } from '../targets/index.js'
-import { Coverage } from './coverage.js'
-import { Fuzzer } from './fuzzer.js'
-import { CURRENT_HEAD_BYTES, type WorkerMessage, type WorkerTask } from './worker-task.js'
+import { TARGETS } from '../targets/index.ts'
+import { Coverage } from './coverage.ts'
+import { Fuzzer } from './fuzzer.ts'
+import { CURRENT_HEAD_BYTES, type WorkerMessage, type WorkerTask } from './worker-task.ts'
 
 const send = (message: WorkerMessage): void => parentPort?.postMessage(message)
 const head = new Int32Array(workerData as SharedArrayBuffer, 0, 2)

@@ -1,9 +1,9 @@
 /** What one caller does: it talks honestly up to one message, distorts that one, and then leaves in some way. */
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Random } from '../../sim/random.js'
-import { mutateBytes, randomBytes } from '../engine/mutate/bytes.js'
-import { mutate } from '../engine/mutate/mutate.js'
-import type { Caller, Message, Talk } from './layer.js'
+import type { Random } from '../../sim/random.ts'
+import { mutateBytes, randomBytes } from '../engine/mutate/bytes.ts'
+import { mutate } from '../engine/mutate/mutate.ts'
+import type { Caller, Message, Talk } from './layer.ts'
 
 /** A write that makes no progress for this long, although the node rests, has met its backpressure. */
 const STUCK_MS = 500

@@ -1,8 +1,8 @@
 /** The rules that a node must keep through a round of the port fuzzer. */
 import { setTimeout as delay } from 'node:timers/promises'
-import { HOST } from '../../helpers/ports.js'
-import { PATIENCE_MS } from '../../helpers/wait.js'
-import type { Subject } from './subject.js'
+import { HOST } from '../../helpers/ports.ts'
+import { PATIENCE_MS } from '../../helpers/wait.ts'
+import type { Subject } from './subject.ts'
 
 const BLOCK_MAX_MS = 1500
 /** Compiled code and the bounded tables of addresses, keys and recent ledgers fit into this. */

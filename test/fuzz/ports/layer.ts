@@ -1,9 +1,9 @@
 import { connect, type Socket } from 'node:net'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { HOST } from '../../helpers/ports.js'
-import type { Shape } from '../engine/target.js'
-import { overSocket, type Pipe } from './pipe.js'
-import type { PortName, Subject } from './subject.js'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import { HOST } from '../../helpers/ports.ts'
+import type { Shape } from '../engine/target.ts'
+import { overSocket, type Pipe } from './pipe.ts'
+import type { PortName, Subject } from './subject.ts'
 
 /** A valid message. Its body is mutated by its shape, and then framed, so that the parser behind the frame is reached. */
 export interface Message {

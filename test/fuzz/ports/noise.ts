@@ -9,8 +9,8 @@ import {
   hkdfSync,
   type KeyObject
 } from 'node:crypto'
-import { type KeyPair, Signer } from '../../../src/base/crypto/index.js'
-import { field, Pipe, pump } from './pipe.js'
+import { type KeyPair, Signer } from '../../../src/base/crypto/index.ts'
+import { field, Pipe, pump } from './pipe.ts'
 
 const NONE = Buffer.alloc(0)
 const KEY_BYTES = 32

@@ -1,14 +1,14 @@
 /** The layers of the two peer ports, from TCP up to each protocol that the node says it speaks. */
 import { randomBytes } from 'node:crypto'
 import protobuf from 'protobufjs/minimal.js'
-import { networkIdOf } from '../../../src/base/codec/index.js'
-import { Verdict } from '../../../src/base/codec/pb/network.js'
-import { describeNetwork } from '../../../src/engine/peers/genesis.js'
-import { encodeHello, HELLO_PROTOCOL } from '../../../src/network/peers/hello.js'
-import { frame, gossipFrame } from '../../helpers/hostile-peer.js'
-import { REQUESTS } from '../../helpers/peer-attacks.js'
-import { type Caller, type Layer, type Message, message } from './layer.js'
-import { Noise, record } from './noise.js'
+import { networkIdOf } from '../../../src/base/codec/index.ts'
+import { Verdict } from '../../../src/base/codec/pb/network.ts'
+import { describeNetwork } from '../../../src/engine/peers/genesis.ts'
+import { encodeHello, HELLO_PROTOCOL } from '../../../src/network/peers/hello.ts'
+import { frame, gossipFrame } from '../../helpers/hostile-peer.ts'
+import { REQUESTS } from '../../helpers/peer-attacks.ts'
+import { type Caller, type Layer, type Message, message } from './layer.ts'
+import { Noise, record } from './noise.ts'
 import {
   agree,
   FRAME,
@@ -19,8 +19,8 @@ import {
   prefixed,
   UPGRADE,
   webSocketFrame
-} from './pipe.js'
-import { FLAG, TYPE, YAMUX, Yamux, yamuxFrame } from './yamux.js'
+} from './pipe.ts'
+import { FLAG, TYPE, YAMUX, Yamux, yamuxFrame } from './yamux.ts'
 
 const NOISE = '/noise'
 const IDENTIFY = '/ipfs/id/1.0.0'

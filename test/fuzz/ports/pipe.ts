@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
-import { varint } from '../../helpers/varint.js'
+import { varint } from '../../helpers/varint.ts'
 
 /** A pipe keeps this much of what nobody reads. */
 const UNREAD_MAX = 1024 * 1024

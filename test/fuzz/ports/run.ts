@@ -6,17 +6,17 @@
  */
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Build } from '../../chaos/build.js'
-import { HOST } from '../../helpers/ports.js'
-import { PATIENCE_MS } from '../../helpers/wait.js'
-import { Random } from '../../sim/random.js'
-import { DISTORTIONS, KINDS, type Kind, leave, send } from './conduct.js'
-import { type Call, Judge } from './judge.js'
-import { Caller, type Layer } from './layer.js'
-import { findPeerLayers } from './peer-layers.js'
-import { Closed } from './pipe.js'
-import { Subject } from './subject.js'
-import { USER_LAYERS } from './user-layers.js'
+import type { Build } from '../../chaos/build.ts'
+import { HOST } from '../../helpers/ports.ts'
+import { PATIENCE_MS } from '../../helpers/wait.ts'
+import { Random } from '../../sim/random.ts'
+import { DISTORTIONS, KINDS, type Kind, leave, send } from './conduct.ts'
+import { type Call, Judge } from './judge.ts'
+import { Caller, type Layer } from './layer.ts'
+import { findPeerLayers } from './peer-layers.ts'
+import { Closed } from './pipe.ts'
+import { Subject } from './subject.ts'
+import { USER_LAYERS } from './user-layers.ts'
 
 /** Callers at one time. A flood comes alone, so that the node reads all of it before its timeouts. */
 const AT_ONCE: Record<Kind, number> = { mutate: 8, repeat: 1, fill: 1, stall: 16, crowd: 60 }

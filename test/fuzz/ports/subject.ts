@@ -3,13 +3,13 @@ import { existsSync, readdirSync, readFileSync, readlinkSync, rmSync } from 'nod
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import type { Genesis } from '../../../src/base/model/index.js'
-import { adminSocketPath } from '../../../src/operator/admin-api/socket-path.js'
-import type { Build } from '../../chaos/build.js'
-import { askForGenesis } from '../../helpers/hostile-peer.js'
-import { NodeProcess } from '../../helpers/node-process.js'
-import { findFreeRow, HOST } from '../../helpers/ports.js'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import type { Genesis } from '../../../src/base/model/index.ts'
+import { adminSocketPath } from '../../../src/operator/admin-api/socket-path.ts'
+import type { Build } from '../../chaos/build.ts'
+import { askForGenesis } from '../../helpers/hostile-peer.ts'
+import { NodeProcess } from '../../helpers/node-process.ts'
+import { findFreeRow, HOST } from '../../helpers/ports.ts'
 
 const PROBE = fileURLToPath(new URL('./probe.cjs', import.meta.url))
 const CONTRACT = fileURLToPath(new URL('../../fixtures/contracts/echo.sh', import.meta.url))

@@ -1,6 +1,6 @@
 /** The caller's side of yamux. Its streams keep to their windows, so that large inputs reach the protocols above. */
 import { EventEmitter, once } from 'node:events'
-import { Pipe, pump } from './pipe.js'
+import { Pipe, pump } from './pipe.ts'
 
 export const YAMUX = '/yamux/1.0.0'
 export const TYPE = { data: 0, window: 1, ping: 2, goAway: 3 }

@@ -1,7 +1,7 @@
 import { validateHeaderName, validateHeaderValue } from 'node:http'
 import { isDeepStrictEqual } from 'node:util'
-import { parseArguments, toArguments } from '../../../src/adapters/arguments.js'
-import { agreeableHeaders, headersForServer } from '../../../src/adapters/http/headers.js'
+import { parseArguments, toArguments } from '../../../src/adapters/arguments.ts'
+import { agreeableHeaders, headersForServer } from '../../../src/adapters/http/headers.ts'
 import {
   encodeRequest,
   encodeResponse,
@@ -10,12 +10,12 @@ import {
   HttpMessageError,
   parseRequest,
   parseResponse
-} from '../../../src/adapters/http/message.js'
-import { readCommitted, UnreadableLog } from '../../../src/adapters/wal.js'
-import { CliError } from '../../../src/cli/errors.js'
-import { splitWords } from '../../../src/cli/project/adapters/choice.js'
-import { claim, target } from '../engine/target.js'
-import { mustWork, textOf, utf8 } from './shared.js'
+} from '../../../src/adapters/http/message.ts'
+import { readCommitted, UnreadableLog } from '../../../src/adapters/wal.ts'
+import { CliError } from '../../../src/cli/errors.ts'
+import { splitWords } from '../../../src/cli/project/adapters/choice.ts'
+import { claim, target } from '../engine/target.ts'
+import { mustWork, textOf, utf8 } from './shared.ts'
 
 const PAGE_BYTES = 512
 const FRAME_BYTES = 24 + PAGE_BYTES

@@ -35,12 +35,12 @@ import {
   parseLedgerRecord,
   signPayload,
   voteBytes
-} from '../../../src/base/codec/index.js'
-import * as pb from '../../../src/base/codec/pb/consensus.js'
-import * as pbLedger from '../../../src/base/codec/pb/ledger.js'
-import { decodeCertificate, encodeCertificate } from '../../helpers/certificates.js'
-import { claim, target } from '../engine/target.js'
-import { canonical, hashBytes, hashHex, mustWork, SIGNERS, UNL, USERS, utf8 } from './shared.js'
+} from '../../../src/base/codec/index.ts'
+import * as pb from '../../../src/base/codec/pb/consensus.ts'
+import * as pbLedger from '../../../src/base/codec/pb/ledger.ts'
+import { decodeCertificate, encodeCertificate } from '../../helpers/certificates.ts'
+import { claim, target } from '../engine/target.ts'
+import { canonical, hashBytes, hashHex, mustWork, SIGNERS, UNL, USERS, utf8 } from './shared.ts'
 
 const CONFIG = {
   unl: [...UNL],

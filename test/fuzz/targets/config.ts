@@ -1,20 +1,20 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { createKeyPair, isKeyPair } from '../../../src/base/crypto/index.js'
-import { parseContractJson } from '../../../src/cli/project/contract-json.js'
-import { HotPocketClientError, loadOrCreateKeyFile } from '../../../src/client/node.js'
+import { createKeyPair, isKeyPair } from '../../../src/base/crypto/index.ts'
+import { parseContractJson } from '../../../src/cli/project/contract-json.ts'
+import { HotPocketClientError, loadOrCreateKeyFile } from '../../../src/client/node.ts'
 import {
   CONFIG_KEY_NAMES,
   ConfigError,
   loadConfig,
   parseConfigText,
   peerToMultiaddr
-} from '../../../src/config/index.js'
-import { findJsonProblem } from '../../../src/config/json.js'
-import { checkConfigShape } from '../../../src/config/read.js'
-import { claim, target } from '../engine/target.js'
-import { makeTempDir, mustWork, textOf, UNL, utf8 } from './shared.js'
+} from '../../../src/config/index.ts'
+import { findJsonProblem } from '../../../src/config/json.ts'
+import { checkConfigShape } from '../../../src/config/read.ts'
+import { claim, target } from '../engine/target.ts'
+import { makeTempDir, mustWork, textOf, UNL, utf8 } from './shared.ts'
 
 const KEYS = createKeyPair(Buffer.alloc(32, 1))
 const SECRET = Buffer.from(KEYS.secretKey).toString('hex')

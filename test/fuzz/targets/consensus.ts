@@ -5,13 +5,13 @@
  * journal.
  */
 
-import type { ConsensusConfig, Ledger, Proposal, PublicKey, VoteKind, VoteSet } from '../../../src/base/model/index.js'
-import { closeLedger, type LedgerTip } from '../../../src/consensus/close-ledger.js'
-import { Consensus } from '../../../src/consensus/consensus.js'
-import type { ConsensusEffect, ConsensusEvent, Journaled, Timer } from '../../../src/consensus/events.js'
-import { Random } from '../../sim/random.js'
-import { hashOf, makeConfig, makeProposal, RESULT, TIP } from '../../unit/consensus/helpers.js'
-import { target } from '../engine/target.js'
+import type { ConsensusConfig, Ledger, Proposal, PublicKey, VoteKind, VoteSet } from '../../../src/base/model/index.ts'
+import { closeLedger, type LedgerTip } from '../../../src/consensus/close-ledger.ts'
+import { Consensus } from '../../../src/consensus/consensus.ts'
+import type { ConsensusEffect, ConsensusEvent, Journaled, Timer } from '../../../src/consensus/events.ts'
+import { Random } from '../../sim/random.ts'
+import { hashOf, makeConfig, makeProposal, RESULT, TIP } from '../../unit/consensus/helpers.ts'
+import { target } from '../engine/target.ts'
 
 const SIGNATURE = new Uint8Array(64)
 const INPUT_BYTES = 600

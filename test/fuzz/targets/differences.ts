@@ -1,10 +1,10 @@
-import { CodecError } from '../../../src/base/codec/index.js'
-import { answerRequest, remoteResult } from '../../../src/engine/replication/differences/wire.js'
-import { compareResults, describeComparison } from '../../../src/storage/compare/compare.js'
-import { LocalResult } from '../../../src/storage/compare/result.js'
-import { EMPTY_DIR } from '../../../src/storage/state/tree/tree.js'
-import { claim, target } from '../engine/target.js'
-import { UNL, utf8 } from './shared.js'
+import { CodecError } from '../../../src/base/codec/index.ts'
+import { answerRequest, remoteResult } from '../../../src/engine/replication/differences/wire.ts'
+import { compareResults, describeComparison } from '../../../src/storage/compare/compare.ts'
+import { LocalResult } from '../../../src/storage/compare/result.ts'
+import { EMPTY_DIR } from '../../../src/storage/state/tree/tree.ts'
+import { claim, target } from '../engine/target.ts'
+import { UNL, utf8 } from './shared.ts'
 
 const resultOf = (text: string) =>
   new LocalResult({

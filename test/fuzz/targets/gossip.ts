@@ -1,7 +1,7 @@
 import { RPC } from '@libp2p/gossipsub/message'
-import { encodeSubscriptions, encodeTip, type FramePart, splitFrame } from '../../../src/network/gossip/gossip-frame.js'
-import { claim, target } from '../engine/target.js'
-import { mustWork, utf8 } from './shared.js'
+import { encodeSubscriptions, encodeTip, type FramePart, splitFrame } from '../../../src/network/gossip/gossip-frame.ts'
+import { claim, target } from '../engine/target.ts'
+import { mustWork, utf8 } from './shared.ts'
 
 const ID = new Uint8Array(20)
 const CONTROL = {

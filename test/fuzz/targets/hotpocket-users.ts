@@ -1,23 +1,23 @@
 import { isDeepStrictEqual } from 'node:util'
 import { deserialize } from 'bson'
-import { CodecError, decodeInputContainer } from '../../../src/base/codec/index.js'
-import type { InputSource } from '../../../src/engine/mempool/types.js'
-import { Audience } from '../../../src/users/hotpocket/audience.js'
-import { bsonCodec } from '../../../src/users/hotpocket/bson-codec.js'
-import { jsonCodec } from '../../../src/users/hotpocket/json-codec.js'
-import { createHotPocketProtocol } from '../../../src/users/hotpocket/protocol.js'
-import { parseRequest } from '../../../src/users/hotpocket/requests.js'
+import { CodecError, decodeInputContainer } from '../../../src/base/codec/index.ts'
+import type { InputSource } from '../../../src/engine/mempool/types.ts'
+import { Audience } from '../../../src/users/hotpocket/audience.ts'
+import { bsonCodec } from '../../../src/users/hotpocket/bson-codec.ts'
+import { jsonCodec } from '../../../src/users/hotpocket/json-codec.ts'
+import { createHotPocketProtocol } from '../../../src/users/hotpocket/protocol.ts'
+import { parseRequest } from '../../../src/users/hotpocket/requests.ts'
 import {
   decodeOutputSignature,
   decodeSignaturesRequest,
   encodeOutputSignature,
   encodeSignaturesRequest
-} from '../../../src/users/hotpocket/service/wire.js'
-import { Content, type Message } from '../../../src/users/hotpocket/values.js'
-import { echoBackend } from '../../helpers/hotpocket-backend.js'
-import type { Random } from '../../sim/random.js'
-import { claim, target } from '../engine/target.js'
-import { canonical, hashHex, mustWork, textOf, UNL, USERS, utf8 } from './shared.js'
+} from '../../../src/users/hotpocket/service/wire.ts'
+import { Content, type Message } from '../../../src/users/hotpocket/values.ts'
+import { echoBackend } from '../../helpers/hotpocket-backend.ts'
+import type { Random } from '../../sim/random.ts'
+import { claim, target } from '../engine/target.ts'
+import { canonical, hashHex, mustWork, textOf, UNL, USERS, utf8 } from './shared.ts'
 
 const RESPONSE = { type: 'user_challenge_response', pubkey: `ed${USERS[0]}`, sig: 'ab'.repeat(64), protocol: 'json' }
 

@@ -2,19 +2,19 @@ import { mkdirSync } from 'node:fs'
 import { createServer, type Server } from 'node:net'
 import { join } from 'node:path'
 import { type Command, CommanderError, InvalidArgumentError } from 'commander'
-import { portNumber, portOrOff, seconds, wholeNumber } from '../../../src/cli/options.js'
-import { createProgram } from '../../../src/cli/start/program.js'
-import { printable, printableLines } from '../../../src/cli/terminal/output.js'
+import { portNumber, portOrOff, seconds, wholeNumber } from '../../../src/cli/options.ts'
+import { createProgram } from '../../../src/cli/start/program.ts'
+import { printable, printableLines } from '../../../src/cli/terminal/output.ts'
 import {
   AdminError,
   type AdminSource,
   adminRequest,
   adminSocketPath,
   parseLedgerRef
-} from '../../../src/operator/admin-api/index.js'
-import { answerRequest } from '../../../src/operator/admin-api/routes.js'
-import { claim, target } from '../engine/target.js'
-import { hashHex, makeTempDir, textOf, utf8 } from './shared.js'
+} from '../../../src/operator/admin-api/index.ts'
+import { answerRequest } from '../../../src/operator/admin-api/routes.ts'
+import { claim, target } from '../engine/target.ts'
+import { hashHex, makeTempDir, textOf, utf8 } from './shared.ts'
 
 /** Says what it was asked for. */
 const SOURCE = {

@@ -1,12 +1,12 @@
 import { isDeepStrictEqual } from 'node:util'
-import { RequestFrames } from '../../../src/base/codec/request-frames.js'
-import { decodeSavedText } from '../../../src/base/util/saved-text.js'
-import { findReceipts } from '../../../src/cli/receipts/saved-receipts.js'
-import { checkReceipt, ReceiptError } from '../../../src/client/receipts/verify.js'
-import { SIGNERS } from '../../unit/storage/ledger/chain.js'
-import { configOf, PaperNetwork } from '../../unit/users/requests/rig.js'
-import { claim, target } from '../engine/target.js'
-import { hashHex, textOf, USERS, utf8 } from './shared.js'
+import { RequestFrames } from '../../../src/base/codec/request-frames.ts'
+import { decodeSavedText } from '../../../src/base/util/saved-text.ts'
+import { findReceipts } from '../../../src/cli/receipts/saved-receipts.ts'
+import { checkReceipt, ReceiptError } from '../../../src/client/receipts/verify.ts'
+import { SIGNERS } from '../../unit/storage/ledger/chain.ts'
+import { configOf, PaperNetwork } from '../../unit/users/requests/rig.ts'
+import { claim, target } from '../engine/target.ts'
+import { hashHex, textOf, USERS, utf8 } from './shared.ts'
 
 async function makeReceipts() {
   const network = new PaperNetwork(configOf(SIGNERS.slice(0, 1)))

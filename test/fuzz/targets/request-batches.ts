@@ -6,9 +6,9 @@ import {
   encodeDedupRecord,
   encodeInputList,
   encodeRequestBatch
-} from '../../../src/base/codec/index.js'
-import { target } from '../engine/target.js'
-import { canonical, utf8 } from './shared.js'
+} from '../../../src/base/codec/index.ts'
+import { target } from '../engine/target.ts'
+import { canonical, utf8 } from './shared.ts'
 
 const errors = [CodecError]
 const HASH = 'ab'.repeat(32)

@@ -6,34 +6,34 @@ import {
   decodeCanonical,
   encodeApprovals,
   hashToBytes
-} from '../../../src/base/codec/index.js'
-import { Proposal } from '../../../src/base/codec/pb/consensus.js'
-import * as pb from '../../../src/base/codec/pb/join.js'
-import { blake3 } from '../../../src/base/crypto/index.js'
-import { CliError } from '../../../src/cli/errors.js'
-import { formatInvitation, parseInvitation } from '../../../src/cli/operator/invitation-line.js'
-import { ORIGINAL_PROGRAM } from '../../../src/consensus/approvals.js'
-import { ProgramStore } from '../../../src/governance/deploy/store.js'
-import { servePrograms } from '../../../src/governance/deploy/transfer.js'
-import { decodeGuestList, encodeGuestList } from '../../../src/governance/guests.js'
+} from '../../../src/base/codec/index.ts'
+import { Proposal } from '../../../src/base/codec/pb/consensus.ts'
+import * as pb from '../../../src/base/codec/pb/join.ts'
+import { blake3 } from '../../../src/base/crypto/index.ts'
+import { CliError } from '../../../src/cli/errors.ts'
+import { formatInvitation, parseInvitation } from '../../../src/cli/operator/invitation-line.ts'
+import { ORIGINAL_PROGRAM } from '../../../src/consensus/approvals.ts'
+import { ProgramStore } from '../../../src/governance/deploy/store.ts'
+import { servePrograms } from '../../../src/governance/deploy/transfer.ts'
+import { decodeGuestList, encodeGuestList } from '../../../src/governance/guests.ts'
 import {
   createClaim,
   decodeIntroduction,
   encodeClaim,
   encodeIntroduction,
   openClaim
-} from '../../../src/governance/join/claims.js'
+} from '../../../src/governance/join/claims.ts'
 import {
   decodeManifest,
   encodeManifest,
   linkEntry,
   manifestHash,
   targetOf
-} from '../../../src/governance/programs/manifest.js'
-import { type Network, RequestError } from '../../../src/network/index.js'
-import { claim, type Target, target } from '../engine/target.js'
-import { NETWORK_ID } from './codec.js'
-import { canonical, hashBytes, hashHex, makeTempDir, textOf, UNL } from './shared.js'
+} from '../../../src/governance/programs/manifest.ts'
+import { type Network, RequestError } from '../../../src/network/index.ts'
+import { claim, type Target, target } from '../engine/target.ts'
+import { NETWORK_ID } from './codec.ts'
+import { canonical, hashBytes, hashHex, makeTempDir, textOf, UNL } from './shared.ts'
 
 const [HOLDER, OTHER] = UNL as [string, string]
 const SECRET = { seed: hashBytes('an invitation'), expiresMs: Date.UTC(3000, 0) }

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { type Logger, pino } from 'pino'
-import { blake3, createKeyPair, Signer } from '../../../src/base/crypto/index.js'
-import { claim, Finding } from '../engine/target.js'
+import { blake3, createKeyPair, Signer } from '../../../src/base/crypto/index.ts'
+import { claim, Finding } from '../engine/target.ts'
 
 export const silent: Logger = pino({ level: 'silent' })
 

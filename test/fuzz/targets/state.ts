@@ -1,18 +1,18 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
-import { StateRequest } from '../../../src/base/codec/pb/sync.js'
-import { blake3Hex, createHasher } from '../../../src/base/crypto/index.js'
-import { serveState } from '../../../src/engine/replication/fetch/state-copy.js'
-import { type Network, RequestError, type RequestHandler } from '../../../src/network/index.js'
-import { TargetTree } from '../../../src/storage/state/copy/target-tree.js'
-import { StateError, toStateError } from '../../../src/storage/state/disk/errors.js'
-import { DEFAULT_LIMITS } from '../../../src/storage/state/disk/limits.js'
-import { loadIndex } from '../../../src/storage/state/scan/index-file.js'
-import { SnapshotJournal } from '../../../src/storage/state/snapshot/journal.js'
-import { ChunkPack } from '../../../src/storage/state/snapshot/pack.js'
-import { StateStore } from '../../../src/storage/state/store.js'
-import { type ChunkWant, isChunk, rootWant } from '../../../src/storage/state/tree/chunks.js'
-import { NameMap } from '../../../src/storage/state/tree/name-map.js'
+import { StateRequest } from '../../../src/base/codec/pb/sync.ts'
+import { blake3Hex, createHasher } from '../../../src/base/crypto/index.ts'
+import { serveState } from '../../../src/engine/replication/fetch/state-copy.ts'
+import { type Network, RequestError, type RequestHandler } from '../../../src/network/index.ts'
+import { TargetTree } from '../../../src/storage/state/copy/target-tree.ts'
+import { StateError, toStateError } from '../../../src/storage/state/disk/errors.ts'
+import { DEFAULT_LIMITS } from '../../../src/storage/state/disk/limits.ts'
+import { loadIndex } from '../../../src/storage/state/scan/index-file.ts'
+import { SnapshotJournal } from '../../../src/storage/state/snapshot/journal.ts'
+import { ChunkPack } from '../../../src/storage/state/snapshot/pack.ts'
+import { StateStore } from '../../../src/storage/state/store.ts'
+import { type ChunkWant, isChunk, rootWant } from '../../../src/storage/state/tree/chunks.ts'
+import { NameMap } from '../../../src/storage/state/tree/name-map.ts'
 import {
   decodeListing,
   encodeListing,
@@ -21,11 +21,11 @@ import {
   NO_BLOCKS,
   rootOf,
   type TreeNode
-} from '../../../src/storage/state/tree/tree.js'
-import { hashContent } from '../../unit/storage/state/naive-root.js'
-import { mutateBytes } from '../engine/mutate/bytes.js'
-import { claim, target } from '../engine/target.js'
-import { hashBytes, hashHex, makeTempDir, silent, textOf, utf8 } from './shared.js'
+} from '../../../src/storage/state/tree/tree.ts'
+import { hashContent } from '../../unit/storage/state/naive-root.ts'
+import { mutateBytes } from '../engine/mutate/bytes.ts'
+import { claim, target } from '../engine/target.ts'
+import { hashBytes, hashHex, makeTempDir, silent, textOf, utf8 } from './shared.ts'
 
 function toNode(entry: ListingEntry): TreeNode {
   if (entry.kind === 'link') return { kind: 'link', target: entry.target }

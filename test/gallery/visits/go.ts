@@ -1,5 +1,5 @@
-import { formWith } from '../browser.js'
-import { BASIC, PASSWORD, USER, type Visit } from '../visit.js'
+import { formWith } from '../browser.ts'
+import { BASIC, PASSWORD, USER, type Visit } from '../visit.ts'
 
 const RECORDS = '/api/collections/notes/records'
 

@@ -1,8 +1,8 @@
-import type { Visit } from '../visit.js'
-import { gitea, pocketbase, rclone } from './go.js'
-import { express, jsonServer, nodeRed, tiddlywiki, verdaccio } from './node.js'
-import { dokuwiki, fossil, mediawiki, rails, wiremock } from './others.js'
-import { datasette, django, fastapi, otterwiki, radicale } from './python.js'
+import type { Visit } from '../visit.ts'
+import { gitea, pocketbase, rclone } from './go.ts'
+import { express, jsonServer, nodeRed, tiddlywiki, verdaccio } from './node.ts'
+import { dokuwiki, fossil, mediawiki, rails, wiremock } from './others.ts'
+import { datasette, django, fastapi, otterwiki, radicale } from './python.ts'
 
 export const VISITS: readonly Visit[] = [
   ...[datasette, django, fastapi, otterwiki, radicale],

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
-import type { Browser } from '../browser.js'
-import { BASIC, PASSWORD, USER, type Visit } from '../visit.js'
+import type { Browser } from '../browser.ts'
+import { BASIC, PASSWORD, USER, type Visit } from '../visit.ts'
 
 export const jsonServer: Visit = {
   name: 'json-server',

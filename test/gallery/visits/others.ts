@@ -1,5 +1,5 @@
-import { type Browser, fieldOf, formWith } from '../browser.js'
-import { BASIC, noteOf, PASSWORD, USER, type Visit } from '../visit.js'
+import { type Browser, fieldOf, formWith } from '../browser.ts'
+import { BASIC, noteOf, PASSWORD, USER, type Visit } from '../visit.ts'
 
 export const dokuwiki: Visit = {
   name: 'dokuwiki',

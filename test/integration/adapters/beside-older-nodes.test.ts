@@ -1,11 +1,11 @@
 // A node reads the options of the adapter in force, such as `maxbody`, whichever release has deployed it.
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import * as today from '../../../src/adapters/arguments.js'
-import type { AdaptedCommand } from '../../../src/adapters/options.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { needs } from '../../helpers/needs.js'
-import { checkOut, hasCommit, PREVIOUS_RELEASE } from '../../helpers/old-release.js'
+import * as today from '../../../src/adapters/arguments.ts'
+import type { AdaptedCommand } from '../../../src/adapters/options.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { needs } from '../../helpers/needs.ts'
+import { checkOut, hasCommit, PREVIOUS_RELEASE } from '../../helpers/old-release.ts'
 
 const NEEDS_HISTORY = needs('the git history', hasCommit(PREVIOUS_RELEASE.commit))
 const OPTIONS = {

@@ -3,12 +3,12 @@ import { hash, randomBytes } from 'node:crypto'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { createAdapterFallback } from '../../../src/users/http/service/adapters/web-adapter.js'
-import { brief, openAdapted } from '../../helpers/adapted.js'
-import { adapterParts } from '../../helpers/adapter-parts.js'
-import { waitUntil } from '../../helpers/wait.js'
-import { head, NOW_MS } from '../../unit/users/http/helpers.js'
-import { startWithToken } from '../../unit/users/integrations/helpers.js'
+import { createAdapterFallback } from '../../../src/users/http/service/adapters/web-adapter.ts'
+import { brief, openAdapted } from '../../helpers/adapted.ts'
+import { adapterParts } from '../../helpers/adapter-parts.ts'
+import { waitUntil } from '../../helpers/wait.ts'
+import { head, NOW_MS } from '../../unit/users/http/helpers.ts'
+import { startWithToken } from '../../unit/users/integrations/helpers.ts'
 
 const SERVER = `
 const fs = require('fs')

@@ -2,11 +2,11 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import type { AdapterOptions } from '../../../src/adapters/options.js'
-import { openAdapted } from '../../helpers/adapted.js'
-import { installed } from '../../helpers/devnet-talk.js'
-import { skipFor } from '../../helpers/needs.js'
-import { findTracingLack } from '../../helpers/tracing-lack.js'
+import type { AdapterOptions } from '../../../src/adapters/options.ts'
+import { openAdapted } from '../../helpers/adapted.ts'
+import { installed } from '../../helpers/devnet-talk.ts'
+import { skipFor } from '../../helpers/needs.ts'
+import { findTracingLack } from '../../helpers/tracing-lack.ts'
 
 const FILES = { 'bin/db': '1', 'state/Makefile': 'page: price\n\t@cp price page\n', 'state/d/old': '' }
 const LIST = 'find . -printf "%p %T@\\n" | sort; ls -A; stat -c "%n %.9Y" . * d/*'

@@ -1,13 +1,13 @@
 import { truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, vi } from 'vitest'
-import { StateCopy } from '../../../src/adapters/http/state-copy.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { writeTree } from '../../helpers/trees.js'
+import { StateCopy } from '../../../src/adapters/http/state-copy.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { writeTree } from '../../helpers/trees.ts'
 
 const MIB = 1024 * 1024
 const disk = vi.hoisted(() => ({ freeMib: 0 }))
-vi.mock('../../../src/adapters/files.js', async (original) => ({
+vi.mock('../../../src/adapters/files.ts', async (original) => ({
   ...(await original<object>()),
   roomIn: () => disk.freeMib * MIB
 }))

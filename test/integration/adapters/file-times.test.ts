@@ -2,10 +2,10 @@
 import { cpSync, existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { YOUNG_LEDGERS } from '../../../src/base/model/wire.js'
-import { loadConfig } from '../../../src/config/index.js'
-import { brief, openAdapted } from '../../helpers/adapted.js'
-import { NEEDS_TRACER } from '../../unit/adapters/world-helpers.js'
+import { YOUNG_LEDGERS } from '../../../src/base/model/wire.ts'
+import { loadConfig } from '../../../src/config/index.ts'
+import { brief, openAdapted } from '../../helpers/adapted.ts'
+import { NEEDS_TRACER } from '../../unit/adapters/world-helpers.ts'
 
 /** The path is a script. Each start writes the same settings again. */
 const SERVER = `

@@ -2,21 +2,21 @@ import { existsSync } from 'node:fs'
 import { chmod, mkdir, realpath, rm, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { adaptedOf } from '../../../src/adapters/arguments.js'
-import { relocate } from '../../../src/adapters/program.js'
-import { splitWords } from '../../../src/cli/project/adapters/choice.js'
-import { parseContractJson } from '../../../src/cli/project/contract-json.js'
-import { decideOnNeeds } from '../../../src/cli/project/grants.js'
-import { type PrepareOptions, prepareProgram } from '../../../src/cli/project/prepare.js'
-import { loadConfig } from '../../../src/config/index.js'
-import { callCli } from '../../helpers/call-cli.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { type Tree, writeTree } from '../../helpers/trees.js'
+import { adaptedOf } from '../../../src/adapters/arguments.ts'
+import { relocate } from '../../../src/adapters/program.ts'
+import { splitWords } from '../../../src/cli/project/adapters/choice.ts'
+import { parseContractJson } from '../../../src/cli/project/contract-json.ts'
+import { decideOnNeeds } from '../../../src/cli/project/grants.ts'
+import { type PrepareOptions, prepareProgram } from '../../../src/cli/project/prepare.ts'
+import { loadConfig } from '../../../src/config/index.ts'
+import { callCli } from '../../helpers/call-cli.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { type Tree, writeTree } from '../../helpers/trees.ts'
 
 const ADAPTER = 'bin/hp-adapter.mjs'
 /** Stands in for /usr/local/bin, which a test may not write. */
 const SYSTEM = await vi.hoisted(async () => `${(await import('node:os')).tmpdir()}/hp-system-${process.pid}`)
-vi.mock(import('../../../src/contract/process/command.js'), async (importOriginal) => {
+vi.mock(import('../../../src/contract/process/command.ts'), async (importOriginal) => {
   const original = await importOriginal()
   return { ...original, CONTRACT_PATH: `${SYSTEM}:${original.CONTRACT_PATH}` }
 })

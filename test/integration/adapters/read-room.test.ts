@@ -1,9 +1,9 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { brief, openAdapted } from '../../helpers/adapted.js'
-import { NEEDS_PYTHON, skipFor } from '../../helpers/needs.js'
-import { findTracingLack } from '../../helpers/tracing-lack.js'
+import { brief, openAdapted } from '../../helpers/adapted.ts'
+import { NEEDS_PYTHON, skipFor } from '../../helpers/needs.ts'
+import { findTracingLack } from '../../helpers/tracing-lack.ts'
 
 /** Answers each path with its value in Python. */
 const APP = `

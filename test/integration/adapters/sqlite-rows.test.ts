@@ -2,11 +2,11 @@ import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { findDifferingBlocks } from '../../../src/adapters/file-blocks.js'
-import { findChangedTables } from '../../../src/adapters/sqlite-rows.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { IS_LONG } from '../../helpers/long.js'
-import { NEEDS_PYTHON } from '../../helpers/needs.js'
+import { findDifferingBlocks } from '../../../src/adapters/file-blocks.ts'
+import { findChangedTables } from '../../../src/adapters/sqlite-rows.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { IS_LONG } from '../../helpers/long.ts'
+import { NEEDS_PYTHON } from '../../helpers/needs.ts'
 
 /** Makes random changes, keeps each version, and prints which tables differ according to SQLite itself. */
 const SCRIPT = `

@@ -1,14 +1,14 @@
 import { readdirSync, readFileSync, readlinkSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { ANSWER_BYTES_MAX, LedgerBudget, NO_ROOM } from '../../../src/adapters/budget.js'
-import { nextFileTime } from '../../../src/adapters/changes.js'
-import { type AdapterOptions, DEFAULT_OPTIONS } from '../../../src/adapters/options.js'
-import { StdioAdapter } from '../../../src/adapters/stdio/adapter.js'
-import { retries } from '../../../src/adapters/undo-request.js'
-import { PROGRAM_VARIABLES } from '../../../src/adapters/wasi.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { writeTree } from '../../helpers/trees.js'
+import { ANSWER_BYTES_MAX, LedgerBudget, NO_ROOM } from '../../../src/adapters/budget.ts'
+import { nextFileTime } from '../../../src/adapters/changes.ts'
+import { type AdapterOptions, DEFAULT_OPTIONS } from '../../../src/adapters/options.ts'
+import { StdioAdapter } from '../../../src/adapters/stdio/adapter.ts'
+import { retries } from '../../../src/adapters/undo-request.ts'
+import { PROGRAM_VARIABLES } from '../../../src/adapters/wasi.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { writeTree } from '../../helpers/trees.ts'
 
 const LEDGER = { time: 1234, hash: 'abcd' }
 

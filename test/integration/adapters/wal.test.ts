@@ -2,20 +2,20 @@ import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync, statSync, utimesSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { LedgerBudget } from '../../../src/adapters/budget.js'
-import { parseRequest, parseResponse } from '../../../src/adapters/http/message.js'
-import { LedgerServer } from '../../../src/adapters/http/writer.js'
-import { DEFAULT_OPTIONS } from '../../../src/adapters/options.js'
-import { StdioAdapter } from '../../../src/adapters/stdio/adapter.js'
+import { LedgerBudget } from '../../../src/adapters/budget.ts'
+import { parseRequest, parseResponse } from '../../../src/adapters/http/message.ts'
+import { LedgerServer } from '../../../src/adapters/http/writer.ts'
+import { DEFAULT_OPTIONS } from '../../../src/adapters/options.ts'
+import { StdioAdapter } from '../../../src/adapters/stdio/adapter.ts'
 import {
   checkpoint,
   checkpointInPlace,
   findDatabases,
   readCommitted,
   UnreadableLog
-} from '../../../src/adapters/wal.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { NEEDS_PYTHON } from '../../helpers/needs.js'
+} from '../../../src/adapters/wal.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { NEEDS_PYTHON } from '../../helpers/needs.ts'
 
 /** Both databases get the same commits. One is closed, and the other is left in the middle of a large transaction. */
 const SCRIPT = `

@@ -1,9 +1,9 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { findBestSandbox } from '../../helpers/sandbox-lack.js'
-import { secretOf, useAdapter } from '../../unit/adapters/world-helpers.js'
-import { makeDir } from '../../unit/contract/helpers.js'
+import { findBestSandbox } from '../../helpers/sandbox-lack.ts'
+import { secretOf, useAdapter } from '../../unit/adapters/world-helpers.ts'
+import { makeDir } from '../../unit/contract/helpers.ts'
 
 const sized = (bytes: number[]) => [bytes.length, ...bytes]
 const text = (word: string) => sized([...Buffer.from(word)])

@@ -6,8 +6,8 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { IS_LONG } from '../../helpers/long.js'
-import { NEEDS_TRACER, useAdapter } from '../../unit/adapters/world-helpers.js'
+import { IS_LONG } from '../../helpers/long.ts'
+import { NEEDS_TRACER, useAdapter } from '../../unit/adapters/world-helpers.ts'
 
 const adapt = useAdapter()
 const FIXTURES = ['clocks.py', 'probe.py'].map((name) => resolve('test/fixtures/world', name))

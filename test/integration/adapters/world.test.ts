@@ -3,12 +3,12 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, utimesSync,
 import { constants } from 'node:os'
 import { join, resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { loadLibc } from '../../../src/base/system/libc.js'
-import { listDescendants, readUsage } from '../../../src/contract/process/process-tree.js'
-import { IS_LONG } from '../../helpers/long.js'
-import { needsLanguage } from '../../helpers/projects.js'
-import { atWire, NEEDS_TRACER, START_MS, secretOf, useAdapter } from '../../unit/adapters/world-helpers.js'
-import { build, type TestOptions, until } from '../../unit/contract/helpers.js'
+import { loadLibc } from '../../../src/base/system/libc.ts'
+import { listDescendants, readUsage } from '../../../src/contract/process/process-tree.ts'
+import { IS_LONG } from '../../helpers/long.ts'
+import { needsLanguage } from '../../helpers/projects.ts'
+import { atWire, NEEDS_TRACER, START_MS, secretOf, useAdapter } from '../../unit/adapters/world-helpers.ts'
+import { build, type TestOptions, until } from '../../unit/contract/helpers.ts'
 
 const { EPERM, EACCES } = constants.errno
 const fixture = (name: string) => resolve('test/fixtures/world', name)

@@ -4,18 +4,18 @@ import { createHash } from 'node:crypto'
 import { readdir, symlink, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { expect, it, vi } from 'vitest'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import type { Send } from '../../../src/base/util/send.js'
-import { rotateAsRoot } from '../../../src/cli/sudo/backup-folder.js'
-import { createContractDir } from '../../../src/config/index.js'
-import type { BackupResult } from '../../../src/operator/admin-api/index.js'
-import { tagOf } from '../../../src/operator/backup/names.js'
-import { holdsKey, isWhole } from '../../../src/operator/backup/rotation.js'
-import { makeTempDir } from '../../helpers/cluster.js'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import type { Send } from '../../../src/base/util/send.ts'
+import { rotateAsRoot } from '../../../src/cli/sudo/backup-folder.ts'
+import { createContractDir } from '../../../src/config/index.ts'
+import type { BackupResult } from '../../../src/operator/admin-api/index.ts'
+import { tagOf } from '../../../src/operator/backup/names.ts'
+import { holdsKey, isWhole } from '../../../src/operator/backup/rotation.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
 
 const owner = vi.hoisted(() => ({ uid: 0, gid: 0 }))
 // root.test.ts changes the user for real.
-vi.mock('../../../src/base/system/credentials.js', async (original) => ({
+vi.mock('../../../src/base/system/credentials.ts', async (original) => ({
   ...(await original<object>()),
   currentUser: () => owner,
   asUser: (_: unknown, work: () => unknown) => work()

@@ -6,12 +6,12 @@ import { tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
 import { pino } from 'pino'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { loadConfig } from '../../../src/config/index.js'
-import { type AdminServer, createAdminServer } from '../../../src/operator/admin-api/index.js'
-import { NEEDS_LINUX, needs } from '../../helpers/needs.js'
-import { findFreePort } from '../../helpers/ports.js'
-import { BIN, callCli, finishCli, runCli, startCli } from '../../unit/cli/run-cli.js'
-import { ABSENT_PEER, createFakeSource, HASH, STATUS, TIP, viewOf } from '../../unit/operator/admin-api/fake-source.js'
+import { loadConfig } from '../../../src/config/index.ts'
+import { type AdminServer, createAdminServer } from '../../../src/operator/admin-api/index.ts'
+import { NEEDS_LINUX, needs } from '../../helpers/needs.ts'
+import { findFreePort } from '../../helpers/ports.ts'
+import { BIN, callCli, finishCli, runCli, startCli } from '../../unit/cli/run-cli.ts'
+import { ABSENT_PEER, createFakeSource, HASH, STATUS, TIP, viewOf } from '../../unit/operator/admin-api/fake-source.ts'
 
 vi.setConfig({ testTimeout: 60_000 })
 

@@ -5,15 +5,15 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
-import { recordFailure } from '../../../src/cli/operator/last-failure.js'
-import { loadConfig } from '../../../src/config/index.js'
-import { NEEDS_LINUX } from '../../helpers/needs.js'
-import { findFreePort } from '../../helpers/ports.js'
-import { callCli } from '../../unit/cli/run-cli.js'
+import { recordFailure } from '../../../src/cli/operator/last-failure.ts'
+import { loadConfig } from '../../../src/config/index.ts'
+import { NEEDS_LINUX } from '../../helpers/needs.ts'
+import { findFreePort } from '../../helpers/ports.ts'
+import { callCli } from '../../unit/cli/run-cli.ts'
 
 vi.setConfig({ testTimeout: 300_000 })
 // These checks time the disk.
-vi.mock('../../../src/operator/diagnosis/machine.js', () => ({
+vi.mock('../../../src/operator/diagnosis/machine.ts', () => ({
   examineMachine: () => [],
   examineDiskSpeed: async () => ({ name: 'disk', state: 'ok', found: '', advice: null })
 }))

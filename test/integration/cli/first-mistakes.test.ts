@@ -1,9 +1,9 @@
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { loadConfig } from '../../../src/config/index.js'
-import { adviseOnAddress } from '../../../src/network/addresses/address-advice.js'
-import { callCli } from '../../helpers/call-cli.js'
-import { makeTempDir } from '../../helpers/cluster.js'
+import { loadConfig } from '../../../src/config/index.ts'
+import { adviseOnAddress } from '../../../src/network/addresses/address-advice.ts'
+import { callCli } from '../../helpers/call-cli.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
 
 it('a project is told from a node, and from its own files', async () => {
   const dir = await makeTempDir()

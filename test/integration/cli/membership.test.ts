@@ -11,10 +11,10 @@ import {
   type ApprovalResult,
   createAdminServer,
   type PendingChangeView
-} from '../../../src/operator/admin-api/index.js'
-import { TRUE } from '../../helpers/needs.js'
-import { findFreePort } from '../../helpers/ports.js'
-import { callCli, finishCli, runCli, startCli } from '../../unit/cli/run-cli.js'
+} from '../../../src/operator/admin-api/index.ts'
+import { TRUE } from '../../helpers/needs.ts'
+import { findFreePort } from '../../helpers/ports.ts'
+import { callCli, finishCli, runCli, startCli } from '../../unit/cli/run-cli.ts'
 import {
   ABSENT_PEER,
   CONFIG,
@@ -23,7 +23,7 @@ import {
   KEY,
   STATUS,
   UNL
-} from '../../unit/operator/admin-api/fake-source.js'
+} from '../../unit/operator/admin-api/fake-source.ts'
 
 vi.setConfig({ testTimeout: 60_000 })
 

@@ -3,8 +3,8 @@ import { chmod, chown, mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/pr
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { needs, TRUE } from '../../helpers/needs.js'
-import { BIN, type CliResult, callCli, finishCli } from '../../unit/cli/run-cli.js'
+import { needs, TRUE } from '../../helpers/needs.ts'
+import { BIN, type CliResult, callCli, finishCli } from '../../unit/cli/run-cli.ts'
 
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 })
 

@@ -2,10 +2,10 @@ import { mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { get } from 'node:http'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { MergedOutput } from '../../../src/cli/project/merged-output.js'
-import { servePage } from '../../../src/cli/project/page-server.js'
-import { Project } from '../../../src/cli/project/project.js'
-import { makeTempDir } from '../../helpers/cluster.js'
+import { MergedOutput } from '../../../src/cli/project/merged-output.ts'
+import { servePage } from '../../../src/cli/project/page-server.ts'
+import { Project } from '../../../src/cli/project/project.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
 
 it('the page server gives only visible files of its folder, and only under its own name', async () => {
   const dir = await makeTempDir()

@@ -2,9 +2,9 @@
 import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
-import { readBackupStatus } from '../../../src/operator/backup/record.js'
-import { judge, LINES, listCommands } from '../../helpers/root-oracle.js'
-import { ACCOUNT, giveTo, NEEDS_USERS, NODES, OPERATOR, SharedMachine, STRANGER } from '../../helpers/shared-machine.js'
+import { readBackupStatus } from '../../../src/operator/backup/record.ts'
+import { judge, LINES, listCommands } from '../../helpers/root-oracle.ts'
+import { ACCOUNT, giveTo, NEEDS_USERS, NODES, OPERATOR, SharedMachine, STRANGER } from '../../helpers/shared-machine.ts'
 
 vi.setConfig({ testTimeout: 90_000, hookTimeout: 90_000 })
 

@@ -3,10 +3,10 @@ import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { dirname, join } from 'node:path'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { asUser } from '../../../src/base/system/credentials.js'
-import { acquireNodeLock } from '../../../src/base/system/directory-lock.js'
-import { isHalfMoved, moveNode } from '../../../src/cli/service/move.js'
-import { needs } from '../../helpers/needs.js'
+import { asUser } from '../../../src/base/system/credentials.ts'
+import { acquireNodeLock } from '../../../src/base/system/directory-lock.ts'
+import { isHalfMoved, moveNode } from '../../../src/cli/service/move.ts'
+import { needs } from '../../helpers/needs.ts'
 
 const OPERATOR = { uid: 61001, gid: 61001 }
 const SERVICE = { uid: 61002, gid: 61002 }

@@ -4,12 +4,12 @@ import { closeSync, existsSync, mkdirSync, mkdtempSync, openSync, readFileSync, 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { createContractDir } from '../../../src/config/index.js'
-import { adminRequest } from '../../../src/operator/admin-api/index.js'
-import { NEEDS_PYTHON, TRUE } from '../../helpers/needs.js'
-import { findFreePort } from '../../helpers/ports.js'
-import { waitUntil } from '../../helpers/wait.js'
-import { BIN, finishCli } from '../../unit/cli/run-cli.js'
+import { createContractDir } from '../../../src/config/index.ts'
+import { adminRequest } from '../../../src/operator/admin-api/index.ts'
+import { NEEDS_PYTHON, TRUE } from '../../helpers/needs.ts'
+import { findFreePort } from '../../helpers/ports.ts'
+import { waitUntil } from '../../helpers/wait.ts'
+import { BIN, finishCli } from '../../unit/cli/run-cli.ts'
 
 /** Runs a command in a terminal, closes that when stdin ends, and prints the command's wait status. */
 const IN_TERMINAL = `

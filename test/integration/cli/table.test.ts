@@ -5,18 +5,18 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { pino } from 'pino'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
-import { formatFields } from '../../../src/cli/terminal/output.js'
-import { type Column, formatTable } from '../../../src/cli/terminal/table.js'
-import { createContractDir } from '../../../src/config/index.js'
+import { formatFields } from '../../../src/cli/terminal/output.ts'
+import { type Column, formatTable } from '../../../src/cli/terminal/table.ts'
+import { createContractDir } from '../../../src/config/index.ts'
 import {
   type AdminServer,
   type AdminSource,
   createAdminServer,
   type PeerRow
-} from '../../../src/operator/admin-api/index.js'
-import { needs } from '../../helpers/needs.js'
-import { BIN, runCli } from '../../unit/cli/run-cli.js'
-import { ABSENT_PEER, createFakeSource, HASH, KEY, STATUS } from '../../unit/operator/admin-api/fake-source.js'
+} from '../../../src/operator/admin-api/index.ts'
+import { needs } from '../../helpers/needs.ts'
+import { BIN, runCli } from '../../unit/cli/run-cli.ts'
+import { ABSENT_PEER, createFakeSource, HASH, KEY, STATUS } from '../../unit/operator/admin-api/fake-source.ts'
 
 vi.setConfig({ testTimeout: 60_000 })
 

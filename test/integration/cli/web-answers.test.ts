@@ -3,11 +3,11 @@ import { spawnSync } from 'node:child_process'
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { PACKAGE_DIR } from '../../../src/base/util/package.js'
-import { FileAnswer } from '../../../src/sdk/node/file-answer.js'
-import { encode } from '../../../src/sdk/node/framing.js'
-import { parseAnswers } from '../../../src/sdk/testing/messages.js'
-import { makeTempDir } from '../../helpers/cluster.js'
+import { PACKAGE_DIR } from '../../../src/base/util/package.ts'
+import { FileAnswer } from '../../../src/sdk/node/file-answer.ts'
+import { encode } from '../../../src/sdk/node/framing.ts'
+import { parseAnswers } from '../../../src/sdk/testing/messages.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
 
 /** What a call returns, and a use of its answer that would fail. */
 const ANSWERS = [

@@ -4,8 +4,8 @@ import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { buildSync } from 'esbuild'
 import { expect, it } from 'vitest'
-import { PACKAGE_DIR } from '../../../src/base/util/package.js'
-import { makeTempDir } from '../../helpers/cluster.js'
+import { PACKAGE_DIR } from '../../../src/base/util/package.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
 
 const TEMPLATE = join(PACKAGE_DIR, 'templates/web')
 

@@ -3,10 +3,10 @@ import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { buildSync } from 'esbuild'
 import { expect, it } from 'vitest'
-import { PACKAGE_DIR } from '../../../src/base/util/package.js'
-import { type KeyPair, webKeyTools } from '../../../src/client/keys.js'
-import { startNetwork } from '../../../src/sdk/testing.js'
-import { makeTempDir } from '../../helpers/cluster.js'
+import { PACKAGE_DIR } from '../../../src/base/util/package.ts'
+import { type KeyPair, webKeyTools } from '../../../src/client/keys.ts'
+import { startNetwork } from '../../../src/sdk/testing.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
 
 async function start(links: Record<string, KeyPair>, state = {}) {
   const dir = await makeTempDir()

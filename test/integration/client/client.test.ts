@@ -4,9 +4,9 @@ import { type AddressInfo, createServer } from 'node:net'
 import { pino } from 'pino'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { WebSocketServer } from 'ws'
-import { createKeyPair, isKeyPair, verifySignature } from '../../../src/base/crypto/index.js'
-import { HotPocketClient as WebClient } from '../../../src/client/client.js'
-import { Subscription } from '../../../src/client/events/subscription.js'
+import { createKeyPair, isKeyPair, verifySignature } from '../../../src/base/crypto/index.ts'
+import { HotPocketClient as WebClient } from '../../../src/client/client.ts'
+import { Subscription } from '../../../src/client/events/subscription.ts'
 import {
   type ClientEvents,
   type ClientOptions,
@@ -16,10 +16,10 @@ import {
   type WebSocketLike,
   webKeyTools,
   wsOpener
-} from '../../../src/client/node.js'
-import { QuorumClient } from '../../../src/client/quorum-client.js'
-import { DEFAULT_USER_LIMITS, type UserServerOptions } from '../../../src/users/index.js'
-import { UserServer } from '../../../src/users/server/user-server.js'
+} from '../../../src/client/node.ts'
+import { QuorumClient } from '../../../src/client/quorum-client.ts'
+import { DEFAULT_USER_LIMITS, type UserServerOptions } from '../../../src/users/index.ts'
+import { UserServer } from '../../../src/users/server/user-server.ts'
 
 vi.setConfig({ testTimeout: 30_000 })
 
@@ -324,7 +324,7 @@ it('the browser entry imports nothing of Node', () => {
     seen.add(file)
     const source = readFileSync(new URL(file), 'utf8').replace(/^import type .*$/gm, '')
     for (const [, specifier = ''] of source.matchAll(/(?:from|import)\s*\(?\s*'([^']+)'/g)) {
-      if (specifier.startsWith('.')) visit(new URL(specifier.replace(/\.js$/, '.ts'), file).href)
+      if (specifier.startsWith('.')) visit(new URL(specifier, file).href)
       else outside.add(specifier)
     }
   }

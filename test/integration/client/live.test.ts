@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { HotPocketClientError } from '../../../src/client/errors.js'
-import { type LiveHost, withRereads } from '../../../src/client/live/host.js'
-import { LiveValue, type ValueSnapshot } from '../../../src/client/live/value.js'
-import { drawFilter, ORDERS, RANKS, TITLES } from '../../helpers/list-filters.js'
-import { LiveOffice, type Task } from '../../helpers/live-office.js'
-import { FIRST_SEED, IS_LONG } from '../../helpers/long.js'
-import { Random } from '../../sim/random.js'
+import { HotPocketClientError } from '../../../src/client/errors.ts'
+import { type LiveHost, withRereads } from '../../../src/client/live/host.ts'
+import { LiveValue, type ValueSnapshot } from '../../../src/client/live/value.ts'
+import { drawFilter, ORDERS, RANKS, TITLES } from '../../helpers/list-filters.ts'
+import { LiveOffice, type Task } from '../../helpers/live-office.ts'
+import { FIRST_SEED, IS_LONG } from '../../helpers/long.ts'
+import { Random } from '../../sim/random.ts'
 
 const ADA = 'a'.repeat(64)
 const USERS = [ADA, 'b'.repeat(64), 'c'.repeat(64)]

@@ -1,12 +1,12 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { encodeFrame, isFrame, splitFrames } from '../../../src/base/codec/frames.js'
-import { BEHIND_JOBS } from '../../../src/base/model/jobs.js'
-import { STOP_REASONS } from '../../../src/base/model/stop.js'
-import { QuorumClient } from '../../../src/client/node.js'
-import { usersOf } from '../../../src/engine/run/ledger-requests.js'
-import type { Answered, Outcome, Submission } from '../../../src/users/requests/types.js'
-import { type Carry, connect, PaperNodes, silence, textsOf } from '../../unit/client/paper-nodes.js'
+import { encodeFrame, isFrame, splitFrames } from '../../../src/base/codec/frames.ts'
+import { BEHIND_JOBS } from '../../../src/base/model/jobs.ts'
+import { STOP_REASONS } from '../../../src/base/model/stop.ts'
+import { QuorumClient } from '../../../src/client/node.ts'
+import { usersOf } from '../../../src/engine/run/ledger-requests.ts'
+import type { Answered, Outcome, Submission } from '../../../src/users/requests/types.ts'
+import { type Carry, connect, PaperNodes, silence, textsOf } from '../../unit/client/paper-nodes.ts'
 
 const OVERLOADED: Outcome = { status: 'refused', code: 'busy', reason: 'it is overloaded', retryAfterMs: 1 }
 const NOT_RUN = { kind: 'error', payload: Buffer.from(STOP_REASONS.full) } as const

@@ -6,11 +6,11 @@ import { Readable } from 'node:stream'
 import { bech32 } from '@scure/base'
 import { Decrypter, Encrypter, Stanza } from 'age-encryption'
 import { describe, expect, it } from 'vitest'
-import { createKeyPair } from '../../../src/base/crypto/keys.js'
-import { fromRecoveryPhrase, loadOrCreateKeyFile, toRecoveryPhrase } from '../../../src/client/node.js'
-import { seal, share, unseal } from '../../../src/client/seal.js'
-import { callCli } from '../../helpers/call-cli.js'
-import { makeTempDir } from '../../helpers/cluster.js'
+import { createKeyPair } from '../../../src/base/crypto/keys.ts'
+import { fromRecoveryPhrase, loadOrCreateKeyFile, toRecoveryPhrase } from '../../../src/client/node.ts'
+import { seal, share, unseal } from '../../../src/client/seal.ts'
+import { callCli } from '../../helpers/call-cli.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
 
 const ada = createKeyPair()
 const bob = createKeyPair()

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
-import { decodeRequestBatch } from '../../../src/base/codec/request-batch.js'
+import { decodeRequestBatch } from '../../../src/base/codec/request-batch.ts'
 import {
   QuorumClient,
   type QuorumOptions,
@@ -10,12 +10,12 @@ import {
   type WebSocketLike,
   webKeyTools,
   wsOpener
-} from '../../../src/client/node.js'
-import type { Answered, Outcome, Submission } from '../../../src/users/requests/types.js'
-import { encodeChallenge } from '../../../src/users/websocket/protocol.js'
-import { waitUntil } from '../../helpers/wait.js'
-import { BUSY, type Carry, connect, PaperNodes, silence, textsOf } from '../../unit/client/paper-nodes.js'
-import { startServer } from '../../unit/users/helpers.js'
+} from '../../../src/client/node.ts'
+import type { Answered, Outcome, Submission } from '../../../src/users/requests/types.ts'
+import { encodeChallenge } from '../../../src/users/websocket/protocol.ts'
+import { waitUntil } from '../../helpers/wait.ts'
+import { BUSY, type Carry, connect, PaperNodes, silence, textsOf } from '../../unit/client/paper-nodes.ts'
+import { startServer } from '../../unit/users/helpers.ts'
 
 const HOUR_MS = 3_600_000
 const EXPIRED: Outcome = { status: 'not_executed', code: 'expired', reason: 'too late' }

@@ -1,9 +1,9 @@
 /** Each transfer here takes several times as long as the deadline that it must outlast. */
 import { expect, it, onTestFinished } from 'vitest'
-import { wsOpener } from '../../../src/client/node.js'
-import { openSlowLink } from '../../helpers/slow-link.js'
-import { connect, PaperNodes } from '../../unit/client/paper-nodes.js'
-import { RawUser, startServer, type TestServer, until } from '../../unit/users/helpers.js'
+import { wsOpener } from '../../../src/client/node.ts'
+import { openSlowLink } from '../../helpers/slow-link.ts'
+import { connect, PaperNodes } from '../../unit/client/paper-nodes.ts'
+import { RawUser, startServer, type TestServer, until } from '../../unit/users/helpers.ts'
 
 async function behindLink({ server }: TestServer, bytesPerMs: number) {
   const link = await openSlowLink(server.address()!.port, bytesPerMs)

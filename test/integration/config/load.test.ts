@@ -3,7 +3,7 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
 import {
   CONFIG_KEY_NAMES,
   CONFIG_KEYS,
@@ -13,7 +13,7 @@ import {
   loadConfig,
   type NodeConfig,
   peerToMultiaddr
-} from '../../../src/config/index.js'
+} from '../../../src/config/index.ts'
 
 const keys = createKeyPair(Buffer.alloc(32, 1))
 const other = createKeyPair(Buffer.alloc(32, 2))

@@ -6,17 +6,17 @@ import {
   encodeLedgerBody,
   encodeLedgerHeader,
   retryHashOf
-} from '../../../src/base/codec/index.js'
-import type { ConsensusConfig, ExecutionResult, Ledger, LedgerInput } from '../../../src/base/model/index.js'
-import { carriedIn, type RequestReport, STOP_CAUSES, workOf } from '../../../src/base/model/retry.js'
-import { WIRE } from '../../../src/base/model/wire.js'
-import { wireNeededBy } from '../../../src/base/model/wire-needs.js'
-import { closeLedger, type LedgerTip, nextTip } from '../../../src/consensus/close-ledger.js'
-import { lostIn, spentIn } from '../../../src/engine/replication/execution/costs.js'
-import { stoppedIn } from '../../../src/engine/run/ledger-requests.js'
-import { checkBody } from '../../../src/storage/ledger/check.js'
-import { InputAudit } from '../../../src/storage/ledger/input-audit.js'
-import { hashOf, makeConfig, makeProposal, RESULT, TIP } from '../../unit/consensus/helpers.js'
+} from '../../../src/base/codec/index.ts'
+import type { ConsensusConfig, ExecutionResult, Ledger, LedgerInput } from '../../../src/base/model/index.ts'
+import { carriedIn, type RequestReport, STOP_CAUSES, workOf } from '../../../src/base/model/retry.ts'
+import { WIRE } from '../../../src/base/model/wire.ts'
+import { wireNeededBy } from '../../../src/base/model/wire-needs.ts'
+import { closeLedger, type LedgerTip, nextTip } from '../../../src/consensus/close-ledger.ts'
+import { lostIn, spentIn } from '../../../src/engine/replication/execution/costs.ts'
+import { stoppedIn } from '../../../src/engine/run/ledger-requests.ts'
+import { checkBody } from '../../../src/storage/ledger/check.ts'
+import { InputAudit } from '../../../src/storage/ledger/input-audit.ts'
+import { hashOf, makeConfig, makeProposal, RESULT, TIP } from '../../unit/consensus/helpers.ts'
 
 const BUDGET_MS = 1000
 const SLOW_MS = 50

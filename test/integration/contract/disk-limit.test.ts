@@ -12,12 +12,12 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
-import { DiskUsage } from '../../../src/contract/process/disk-usage.js'
-import { closeQuietly } from '../../../src/contract/temp-files.js'
-import { NEEDS_LINUX, needs } from '../../helpers/needs.js'
-import { canMountDisks, mountSmallDisk, releaseDisk } from '../../helpers/small-disk.js'
-import { makeDir, onCleanup } from '../../unit/contract/helpers.js'
-import { becomeOtherUser, OTHER_USER } from './other-user.js'
+import { DiskUsage } from '../../../src/contract/process/disk-usage.ts'
+import { closeQuietly } from '../../../src/contract/temp-files.ts'
+import { NEEDS_LINUX, needs } from '../../helpers/needs.ts'
+import { canMountDisks, mountSmallDisk, releaseDisk } from '../../helpers/small-disk.ts'
+import { makeDir, onCleanup } from '../../unit/contract/helpers.ts'
+import { becomeOtherUser, OTHER_USER } from './other-user.ts'
 
 describe('DiskUsage', () => {
   it('reads a large directory bit by bit', NEEDS_LINUX, () => {

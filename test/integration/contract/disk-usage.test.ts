@@ -1,9 +1,9 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { DiskUsage } from '../../../src/contract/process/disk-usage.js'
-import { fakeDiskRoom } from '../../helpers/disk-room.js'
-import { quickDir } from '../../helpers/quick-dir.js'
+import { DiskUsage } from '../../../src/contract/process/disk-usage.ts'
+import { fakeDiskRoom } from '../../helpers/disk-room.ts'
+import { quickDir } from '../../helpers/quick-dir.ts'
 
 const LIMIT = 8 * 1024 * 1024
 const FILES = 600

@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { EVENTS_KEY } from '../../../src/base/model/reserved-keys.js'
-import { WIRE } from '../../../src/base/model/wire.js'
-import type { ContractRunner } from '../../../src/contract/index.js'
-import { makeConfig } from '../../unit/consensus/helpers.js'
-import { fixture, keyOf, makeExecution, makeRunner, type TestOptions } from '../../unit/contract/helpers.js'
-import { makeContractDir } from '../../unit/contract/hotpocket-helpers.js'
-import { WAYS } from '../../unit/contract/ways.js'
+import { EVENTS_KEY } from '../../../src/base/model/reserved-keys.ts'
+import { WIRE } from '../../../src/base/model/wire.ts'
+import type { ContractRunner } from '../../../src/contract/index.ts'
+import { makeConfig } from '../../unit/consensus/helpers.ts'
+import { fixture, keyOf, makeExecution, makeRunner, type TestOptions } from '../../unit/contract/helpers.ts'
+import { makeContractDir } from '../../unit/contract/hotpocket-helpers.ts'
+import { WAYS } from '../../unit/contract/ways.ts'
 
 const USER = keyOf(0x100)
 /** Answers with the numbers of the descriptors, and emits its input. */

@@ -2,9 +2,9 @@ import { createPublicKey, verify } from 'node:crypto'
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, it } from 'vitest'
-import type { ContractRunner } from '../../../src/contract/index.js'
-import { NEEDS_CC } from '../../helpers/needs.js'
-import { findBestSandbox } from '../../helpers/sandbox-lack.js'
+import type { ContractRunner } from '../../../src/contract/index.ts'
+import { NEEDS_CC } from '../../helpers/needs.ts'
+import { findBestSandbox } from '../../helpers/sandbox-lack.ts'
 import {
   build,
   example,
@@ -14,7 +14,7 @@ import {
   makeRunner,
   setSandbox,
   textOf
-} from '../../unit/contract/helpers.js'
+} from '../../unit/contract/helpers.ts'
 
 /** A node directory with the example's bin/, as the devnet makes it. */
 function makeContractDir(name: string): string {

@@ -2,8 +2,8 @@ import { randomBytes } from 'node:crypto'
 import { existsSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, type TestOptions } from 'vitest'
-import { IS_LONG } from '../../helpers/long.js'
-import { NEEDS_CC, NEEDS_PYTHON, needs } from '../../helpers/needs.js'
+import { IS_LONG } from '../../helpers/long.ts'
+import { NEEDS_CC, NEEDS_PYTHON, needs } from '../../helpers/needs.ts'
 import {
   build,
   example,
@@ -14,7 +14,7 @@ import {
   makeRunner,
   NODE,
   textOf
-} from '../../unit/contract/helpers.js'
+} from '../../unit/contract/helpers.ts'
 
 const MIB = 1024 * 1024
 const hasGo = existsSync('/usr/local/go/bin/go') || existsSync('/usr/bin/go')

@@ -2,12 +2,12 @@ import { execFileSync, spawn } from 'node:child_process'
 import { existsSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { resolveBinary } from '../../../src/contract/binary.js'
-import { findPrograms } from '../../../src/contract/sandbox/programs.js'
-import { findRuntimes } from '../../../src/contract/sandbox/runtimes.js'
-import { checkShebang } from '../../../src/contract/shebang.js'
-import { NEEDS_LINUX } from '../../helpers/needs.js'
-import { makeDir, onCleanup } from '../../unit/contract/helpers.js'
+import { resolveBinary } from '../../../src/contract/binary.ts'
+import { findPrograms } from '../../../src/contract/sandbox/programs.ts'
+import { findRuntimes } from '../../../src/contract/sandbox/runtimes.ts'
+import { checkShebang } from '../../../src/contract/shebang.ts'
+import { NEEDS_LINUX } from '../../helpers/needs.ts'
+import { makeDir, onCleanup } from '../../unit/contract/helpers.ts'
 
 describe('resolveBinary', () => {
   it('takes absolute paths, those of the node directory, and names on the path', () => {

@@ -1,12 +1,12 @@
 import { existsSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, it } from 'vitest'
-import { loadLibc } from '../../../src/base/system/libc.js'
-import { patchOf } from '../../../src/contract/hotpocket/patch.js'
-import type { PeerChanges } from '../../../src/contract/index.js'
-import { findSandboxLack } from '../../helpers/sandbox-lack.js'
-import { keyOf, makeDir, NODE, type TestOptions, until } from '../../unit/contract/helpers.js'
-import { AGREED, makeNode, messagesOf, valuesOf } from '../../unit/contract/hotpocket-helpers.js'
+import { loadLibc } from '../../../src/base/system/libc.ts'
+import { patchOf } from '../../../src/contract/hotpocket/patch.ts'
+import type { PeerChanges } from '../../../src/contract/index.ts'
+import { findSandboxLack } from '../../helpers/sandbox-lack.ts'
+import { keyOf, makeDir, NODE, type TestOptions, until } from '../../unit/contract/helpers.ts'
+import { AGREED, makeNode, messagesOf, valuesOf } from '../../unit/contract/hotpocket-helpers.ts'
 
 const lack = await findSandboxLack()
 beforeEach(({ skip }) => skip(lack !== null, `${lack}`))

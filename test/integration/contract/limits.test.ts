@@ -2,11 +2,11 @@ import fs, { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'n
 import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
-import { loadLibc } from '../../../src/base/system/libc.js'
-import { readUsage } from '../../../src/contract/process/process-tree.js'
-import { RunMarker } from '../../../src/contract/process/run-marker.js'
-import { NEEDS_PYTHON } from '../../helpers/needs.js'
-import { findBestSandbox } from '../../helpers/sandbox-lack.js'
+import { loadLibc } from '../../../src/base/system/libc.ts'
+import { readUsage } from '../../../src/contract/process/process-tree.ts'
+import { RunMarker } from '../../../src/contract/process/run-marker.ts'
+import { NEEDS_PYTHON } from '../../helpers/needs.ts'
+import { findBestSandbox } from '../../helpers/sandbox-lack.ts'
 import {
   fixture,
   isAlive,
@@ -16,7 +16,7 @@ import {
   onCleanup,
   textOf,
   until
-} from '../../unit/contract/helpers.js'
+} from '../../unit/contract/helpers.ts'
 
 const MODES = [...new Set([await findBestSandbox(), 'off'] as const)]
 

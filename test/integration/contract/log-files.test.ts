@@ -14,11 +14,11 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { LogFile } from '../../../src/contract/log-files.js'
-import { RunMarker } from '../../../src/contract/process/run-marker.js'
-import { closeQuietly } from '../../../src/contract/temp-files.js'
-import { makeDir, onCleanup } from '../../unit/contract/helpers.js'
-import { becomeOtherUser, OTHER_USER } from './other-user.js'
+import { LogFile } from '../../../src/contract/log-files.ts'
+import { RunMarker } from '../../../src/contract/process/run-marker.ts'
+import { closeQuietly } from '../../../src/contract/temp-files.ts'
+import { makeDir, onCleanup } from '../../unit/contract/helpers.ts'
+import { becomeOtherUser, OTHER_USER } from './other-user.ts'
 
 describe('LogFile', () => {
   it('follows no link that the contract put in its place', () => {

@@ -1,9 +1,9 @@
 import { readdirSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import type { ContractRunner, NplMessage } from '../../../src/contract/index.js'
-import { describeFailure } from '../../../src/engine/replication/execution/failures.js'
-import { NEEDS_LINUX, TRUE } from '../../helpers/needs.js'
-import { fixture, keyOf, makeExecution, makeRunner, textOf, until } from '../../unit/contract/helpers.js'
+import type { ContractRunner, NplMessage } from '../../../src/contract/index.ts'
+import { describeFailure } from '../../../src/engine/replication/execution/failures.ts'
+import { NEEDS_LINUX, TRUE } from '../../helpers/needs.ts'
+import { fixture, keyOf, makeExecution, makeRunner, textOf, until } from '../../unit/contract/helpers.ts'
 
 const NODES = [1, 2, 3, 4].map(keyOf)
 

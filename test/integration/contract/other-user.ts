@@ -1,4 +1,4 @@
-import { onCleanup } from '../../unit/contract/helpers.js'
+import { onCleanup } from '../../unit/contract/helpers.ts'
 
 export const OTHER_USER = process.getuid?.() || 65534
 

@@ -1,14 +1,14 @@
 import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
-import { applyPatch } from '../../../src/contract/hotpocket/patch.js'
-import { countOomKills } from '../../../src/contract/process/oom-kills.js'
-import { findSandboxLack } from '../../helpers/sandbox-lack.js'
-import { makeExecution, NODE } from '../../unit/contract/helpers.js'
-import { AGREED, makeContractDir, makeNode, messagesOf } from '../../unit/contract/hotpocket-helpers.js'
+import { applyPatch } from '../../../src/contract/hotpocket/patch.ts'
+import { countOomKills } from '../../../src/contract/process/oom-kills.ts'
+import { findSandboxLack } from '../../helpers/sandbox-lack.ts'
+import { makeExecution, NODE } from '../../unit/contract/helpers.ts'
+import { AGREED, makeContractDir, makeNode, messagesOf } from '../../unit/contract/hotpocket-helpers.ts'
 
 // The real count is that of the whole machine, on which anything may run out of memory.
-vi.mock('../../../src/contract/process/oom-kills.js', () => ({ countOomKills: vi.fn(() => 7) }))
+vi.mock('../../../src/contract/process/oom-kills.ts', () => ({ countOomKills: vi.fn(() => 7) }))
 
 const lack = await findSandboxLack()
 const ANSWER = String.raw`printf '\0\0\0\2ok' >&6`

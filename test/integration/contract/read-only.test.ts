@@ -1,10 +1,10 @@
 import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, it } from 'vitest'
-import type { SandboxMode } from '../../../src/contract/index.js'
-import { findSandboxLack } from '../../helpers/sandbox-lack.js'
-import { makeExecution, makeRunner, textOf, until } from '../../unit/contract/helpers.js'
-import { makeContractDir, makeNode } from '../../unit/contract/hotpocket-helpers.js'
+import type { SandboxMode } from '../../../src/contract/index.ts'
+import { findSandboxLack } from '../../helpers/sandbox-lack.ts'
+import { makeExecution, makeRunner, textOf, until } from '../../unit/contract/helpers.ts'
+import { makeContractDir, makeNode } from '../../unit/contract/hotpocket-helpers.ts'
 
 const lack = await findSandboxLack()
 beforeEach(({ skip }) => skip(lack !== null, `${lack}`))

@@ -1,13 +1,13 @@
 import { cpSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { PACKAGE_DIR } from '../../../src/base/util/package.js'
-import type { Execution } from '../../../src/contract/index.js'
-import { DEFAULT_LIMITS } from '../../../src/contract/limits.js'
-import { AnswerReader } from '../../../src/contract/resident/frames.js'
-import { IS_LONG } from '../../helpers/long.js'
-import { NEEDS_LINUX, skipFor } from '../../helpers/needs.js'
-import { needsLanguage } from '../../helpers/projects.js'
+import { PACKAGE_DIR } from '../../../src/base/util/package.ts'
+import type { Execution } from '../../../src/contract/index.ts'
+import { DEFAULT_LIMITS } from '../../../src/contract/limits.ts'
+import { AnswerReader } from '../../../src/contract/resident/frames.ts'
+import { IS_LONG } from '../../helpers/long.ts'
+import { NEEDS_LINUX, skipFor } from '../../helpers/needs.ts'
+import { needsLanguage } from '../../helpers/projects.ts'
 import {
   keyOf,
   makeDir,
@@ -17,9 +17,9 @@ import {
   type TestOptions,
   textOf,
   until
-} from '../../unit/contract/helpers.js'
-import { makeContractDir } from '../../unit/contract/hotpocket-helpers.js'
-import { WAYS } from '../../unit/contract/ways.js'
+} from '../../unit/contract/helpers.ts'
+import { makeContractDir } from '../../unit/contract/hotpocket-helpers.ts'
+import { WAYS } from '../../unit/contract/ways.ts'
 
 const PROGRAM = readFileSync(join(PACKAGE_DIR, 'test/fixtures/contracts/resident.cjs'), 'utf8')
 const UNL = [NODE, keyOf(0xbb)]

@@ -2,8 +2,8 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { buildLayout } from '../../../src/contract/sandbox/layout.js'
-import { makeTempDir } from '../../helpers/cluster.js'
+import { buildLayout } from '../../../src/contract/sandbox/layout.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
 
 it("a read's sandbox is stale once state/ is another folder, but not for a change within it", async () => {
   const dir = await makeTempDir()

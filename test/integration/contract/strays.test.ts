@@ -2,12 +2,12 @@ import { execFile, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { promisify } from 'node:util'
 import { describe, expect, it, vi } from 'vitest'
-import { loadLibc } from '../../../src/base/system/libc.js'
-import { OrphanReaper } from '../../../src/contract/process/orphan-reaper.js'
-import { readUsage } from '../../../src/contract/process/process-tree.js'
-import { startProcess } from '../../../src/contract/process/start.js'
-import { NEEDS_LINUX } from '../../helpers/needs.js'
-import { fixture, makeDir, makeExecution, makeRunner, onCleanup, until } from '../../unit/contract/helpers.js'
+import { loadLibc } from '../../../src/base/system/libc.ts'
+import { OrphanReaper } from '../../../src/contract/process/orphan-reaper.ts'
+import { readUsage } from '../../../src/contract/process/process-tree.ts'
+import { startProcess } from '../../../src/contract/process/start.ts'
+import { NEEDS_LINUX } from '../../helpers/needs.ts'
+import { fixture, makeDir, makeExecution, makeRunner, onCleanup, until } from '../../unit/contract/helpers.ts'
 
 const NAMESPACE = ['--pid', '--fork', '--kill-child', '--mount-proc']
 /** Says its pid and ends, in a session of its own; its parent does not wait for it. */
@@ -26,8 +26,8 @@ function canMakeNamespace(): boolean {
 /** Runs a contract as a node does that is the first process of a container, and prints once nobody is left of its strays. */
 const FIRST_PROCESS = (dir: string) => `
   const { readFileSync } = await import('node:fs')
-  const { ContractRunner, DEFAULT_LIMITS } = await import('./src/contract/index.js')
-  const { readUsage } = await import('./src/contract/process/process-tree.js')
+  const { ContractRunner, DEFAULT_LIMITS } = await import('./src/contract/index.ts')
+  const { readUsage } = await import('./src/contract/process/process-tree.ts')
   const { pino } = await import('pino')
   const key = 'aa'.repeat(32)
   const contract = \`for i in $(seq ${STRAYS}); do ${STRAY} >> pids; done

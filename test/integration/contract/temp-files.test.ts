@@ -10,14 +10,14 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { type Libc, loadLibc } from '../../../src/base/system/libc.js'
-import { FdListChannels } from '../../../src/contract/fdlist/channels.js'
-import { OutputFiles } from '../../../src/contract/fdlist/output-files.js'
-import { DEFAULT_LIMITS } from '../../../src/contract/index.js'
-import type { RunContext } from '../../../src/contract/run/types.js'
-import { chooseTempDir, closeQuietly, readWhole, TempFiles } from '../../../src/contract/temp-files.js'
-import { NEEDS_LINUX } from '../../helpers/needs.js'
-import { makeDir, makeExecution, NODE, onCleanup } from '../../unit/contract/helpers.js'
+import { type Libc, loadLibc } from '../../../src/base/system/libc.ts'
+import { FdListChannels } from '../../../src/contract/fdlist/channels.ts'
+import { OutputFiles } from '../../../src/contract/fdlist/output-files.ts'
+import { DEFAULT_LIMITS } from '../../../src/contract/index.ts'
+import type { RunContext } from '../../../src/contract/run/types.ts'
+import { chooseTempDir, closeQuietly, readWhole, TempFiles } from '../../../src/contract/temp-files.ts'
+import { NEEDS_LINUX } from '../../helpers/needs.ts'
+import { makeDir, makeExecution, NODE, onCleanup } from '../../unit/contract/helpers.ts'
 
 describe('TempFiles', () => {
   it.each([true, false])('leaves nothing in the directory; nameless: %s', (nameless) => {

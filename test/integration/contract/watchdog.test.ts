@@ -1,12 +1,12 @@
 import { spawn } from 'node:child_process'
 import { expect, it, vi } from 'vitest'
-import { DEFAULT_LIMITS } from '../../../src/contract/index.js'
-import type { Processes } from '../../../src/contract/process/process-group.js'
-import { listDescendants, readUsage, sumUsage } from '../../../src/contract/process/process-tree.js'
-import { Watchdog } from '../../../src/contract/process/watchdog.js'
-import { NEEDS_LINUX } from '../../helpers/needs.js'
-import { withoutDescriptors } from '../../helpers/no-descriptors.js'
-import { onCleanup } from '../../unit/contract/helpers.js'
+import { DEFAULT_LIMITS } from '../../../src/contract/index.ts'
+import type { Processes } from '../../../src/contract/process/process-group.ts'
+import { listDescendants, readUsage, sumUsage } from '../../../src/contract/process/process-tree.ts'
+import { Watchdog } from '../../../src/contract/process/watchdog.ts'
+import { NEEDS_LINUX } from '../../helpers/needs.ts'
+import { withoutDescriptors } from '../../helpers/no-descriptors.ts'
+import { onCleanup } from '../../unit/contract/helpers.ts'
 
 it('the watchdog keeps running when a poll fails', async () => {
   const measure = () => sumUsage([])

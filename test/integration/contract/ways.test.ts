@@ -1,10 +1,10 @@
 import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import type { ContractLimits } from '../../../src/contract/index.js'
-import { isAlive, keyOf, makeExecution, makeRunner, NODE, textOf, until } from '../../unit/contract/helpers.js'
-import { makeContractDir, makeNode, valuesOf } from '../../unit/contract/hotpocket-helpers.js'
-import { WAYS } from '../../unit/contract/ways.js'
+import type { ContractLimits } from '../../../src/contract/index.ts'
+import { isAlive, keyOf, makeExecution, makeRunner, NODE, textOf, until } from '../../unit/contract/helpers.ts'
+import { makeContractDir, makeNode, valuesOf } from '../../unit/contract/hotpocket-helpers.ts'
+import { WAYS } from '../../unit/contract/ways.ts'
 
 const MIB = 1024 * 1024
 const UNL = [NODE, keyOf(0xbb)]

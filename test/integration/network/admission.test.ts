@@ -1,10 +1,10 @@
 import { createConnection } from 'node:net'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import type { KeyPair } from '../../../src/base/crypto/index.js'
-import { Admission } from '../../../src/network/admission.js'
-import { NetworkError } from '../../../src/network/index.js'
-import type { Peer } from '../../../src/network/peers/link.js'
-import { type Attacker, startAttacker } from '../../unit/network/attacker.js'
+import type { KeyPair } from '../../../src/base/crypto/index.ts'
+import { Admission } from '../../../src/network/admission.ts'
+import { NetworkError } from '../../../src/network/index.ts'
+import type { Peer } from '../../../src/network/peers/link.ts'
+import { type Attacker, startAttacker } from '../../unit/network/attacker.ts'
 import {
   createKeyPairs,
   fakeParts,
@@ -14,7 +14,7 @@ import {
   startNode,
   until,
   waitReady
-} from '../../unit/network/helpers.js'
+} from '../../unit/network/helpers.ts'
 
 describe('a node that restricts itself', { timeout: 60_000 }, () => {
   it('takes validators and listed observers, tells others why not, and follows the UNL', async () => {

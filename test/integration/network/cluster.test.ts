@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest'
-import { createKeyPairs, nextEvent, startCluster, startNode, until, waitReady } from '../../unit/network/helpers.js'
+import { createKeyPairs, nextEvent, startCluster, startNode, until, waitReady } from '../../unit/network/helpers.ts'
 
 describe('a cluster', () => {
   it('finds itself through one address, and all gossip reaches all', { timeout: 60_000 }, async () => {

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest'
-import type { KeyPair } from '../../../src/base/crypto/index.js'
-import { DUPLICATE_KEY, DuplicateKeys } from '../../../src/network/peers/duplicate-keys.js'
-import { HELLO_PROTOCOL } from '../../../src/network/peers/hello.js'
-import { sayHello } from '../../helpers/say-hello.js'
-import { startAttacker } from '../../unit/network/attacker.js'
-import { createKeyPairs, NETWORK_ID, startNode, until } from '../../unit/network/helpers.js'
+import type { KeyPair } from '../../../src/base/crypto/index.ts'
+import { DUPLICATE_KEY, DuplicateKeys } from '../../../src/network/peers/duplicate-keys.ts'
+import { HELLO_PROTOCOL } from '../../../src/network/peers/hello.ts'
+import { sayHello } from '../../helpers/say-hello.ts'
+import { startAttacker } from '../../unit/network/attacker.ts'
+import { createKeyPairs, NETWORK_ID, startNode, until } from '../../unit/network/helpers.ts'
 
 const KEY = '11'.repeat(32)
 

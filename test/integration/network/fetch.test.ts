@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
-import { CodecError } from '../../../src/base/codec/index.js'
-import { Demotions, Fetch, optionsOf } from '../../../src/network/fetch/fetch.js'
-import type { Ask } from '../../../src/network/fetch/race.js'
-import { SlowSources, type Source } from '../../helpers/slow-sources.js'
+import { CodecError } from '../../../src/base/codec/index.ts'
+import { Demotions, Fetch, optionsOf } from '../../../src/network/fetch/fetch.ts'
+import type { Ask } from '../../../src/network/fetch/race.ts'
+import { SlowSources, type Source } from '../../helpers/slow-sources.ts'
 
 const { signal } = new AbortController()
 const KB = 1000

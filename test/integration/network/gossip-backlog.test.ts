@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto'
 import { expect, it, vi } from 'vitest'
-import type { KeyPair } from '../../../src/base/crypto/index.js'
-import { Gossip } from '../../../src/network/gossip/gossip.js'
-import { startAttacker } from '../../unit/network/attacker.js'
-import { createKeyPairs, startNode, until } from '../../unit/network/helpers.js'
+import type { KeyPair } from '../../../src/base/crypto/index.ts'
+import { Gossip } from '../../../src/network/gossip/gossip.ts'
+import { startAttacker } from '../../unit/network/attacker.ts'
+import { createKeyPairs, startNode, until } from '../../unit/network/helpers.ts'
 
 it('gossip that strangers do not read has a common bound', { timeout: 60_000 }, async () => {
   const [pair] = createKeyPairs(1) as [KeyPair]

@@ -1,13 +1,13 @@
 import { RPC } from '@libp2p/gossipsub/message'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { splitFrame, withLength } from '../../../src/network/gossip/gossip-frame.js'
-import { Pubsub } from '../../../src/network/gossip/gossipsub.js'
-import { Intake, type IntakeParts } from '../../../src/network/gossip/intake.js'
-import type { Peer } from '../../../src/network/peers/link.js'
-import type { GossipValidation } from '../../../src/network/types.js'
-import { collectGarbage } from '../../helpers/collect-garbage.js'
-import { gossipData, startAttacker } from '../../unit/network/attacker.js'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import { splitFrame, withLength } from '../../../src/network/gossip/gossip-frame.ts'
+import { Pubsub } from '../../../src/network/gossip/gossipsub.ts'
+import { Intake, type IntakeParts } from '../../../src/network/gossip/intake.ts'
+import type { Peer } from '../../../src/network/peers/link.ts'
+import type { GossipValidation } from '../../../src/network/types.ts'
+import { collectGarbage } from '../../helpers/collect-garbage.ts'
+import { gossipData, startAttacker } from '../../unit/network/attacker.ts'
 import {
   fakeParts,
   NETWORK_ID,
@@ -16,7 +16,7 @@ import {
   startNode,
   type TestNode,
   until
-} from '../../unit/network/helpers.js'
+} from '../../unit/network/helpers.ts'
 
 const TOPIC = `/hp/${NETWORK_ID}/consensus/1`
 

@@ -3,12 +3,12 @@ import { type AddressInfo, createConnection, Server, type Socket } from 'node:ne
 import { constants } from 'node:os'
 import { RELAY_V2_HOP_CODEC, RELAY_V2_STOP_CODEC } from '@libp2p/circuit-relay-v2'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import type { KeyPair } from '../../../src/base/crypto/index.js'
-import { HalfOpenSockets } from '../../../src/network/fairness/half-open.js'
-import { pingByStream } from '../../../src/network/patches/ping.js'
-import { NEEDS_LINUX } from '../../helpers/needs.js'
-import { startAttacker } from '../../unit/network/attacker.js'
-import { createKeyPairs, startCluster, startNode, until } from '../../unit/network/helpers.js'
+import type { KeyPair } from '../../../src/base/crypto/index.ts'
+import { HalfOpenSockets } from '../../../src/network/fairness/half-open.ts'
+import { pingByStream } from '../../../src/network/patches/ping.ts'
+import { NEEDS_LINUX } from '../../helpers/needs.ts'
+import { startAttacker } from '../../unit/network/attacker.ts'
+import { createKeyPairs, startCluster, startNode, until } from '../../unit/network/helpers.ts'
 
 const MIB = 1024 * 1024
 const LIMITS = {

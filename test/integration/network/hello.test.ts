@@ -4,12 +4,12 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { NetworkError } from '../../../src/network/index.js'
-import { createNetwork, openNetwork } from '../../../src/network/network.js'
-import { HELLO_PROTOCOL } from '../../../src/network/peers/hello.js'
-import { findFreePort } from '../../helpers/ports.js'
-import { startAttacker, startStranger } from '../../unit/network/attacker.js'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import { NetworkError } from '../../../src/network/index.ts'
+import { createNetwork, openNetwork } from '../../../src/network/network.ts'
+import { HELLO_PROTOCOL } from '../../../src/network/peers/hello.ts'
+import { findFreePort } from '../../helpers/ports.ts'
+import { startAttacker, startStranger } from '../../unit/network/attacker.ts'
 import {
   createKeyPairs,
   NETWORK_ID,
@@ -18,7 +18,7 @@ import {
   startNode,
   until,
   waitReady
-} from '../../unit/network/helpers.js'
+} from '../../unit/network/helpers.ts'
 
 const DIFFERENT = '22'.repeat(32)
 

@@ -2,14 +2,14 @@ import { randomBytes } from 'node:crypto'
 import { createConnection, type Socket } from 'node:net'
 import type { Stream } from '@libp2p/interface'
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest'
-import { Goodbye } from '../../../src/base/codec/pb/network.js'
-import { NetworkError } from '../../../src/network/index.js'
-import { pingByStream } from '../../../src/network/patches/ping.js'
-import { GOODBYE_PROTOCOL } from '../../../src/network/peers/hello.js'
-import { Deadline } from '../../../src/network/wire/deadline.js'
-import { FRAME_MESSAGE, writeFrame } from '../../../src/network/wire/frames.js'
-import { varint } from '../../helpers/varint.js'
-import { type Attacker, gossipData, gossipFrame, startAttacker } from '../../unit/network/attacker.js'
+import { Goodbye } from '../../../src/base/codec/pb/network.ts'
+import { NetworkError } from '../../../src/network/index.ts'
+import { pingByStream } from '../../../src/network/patches/ping.ts'
+import { GOODBYE_PROTOCOL } from '../../../src/network/peers/hello.ts'
+import { Deadline } from '../../../src/network/wire/deadline.ts'
+import { FRAME_MESSAGE, writeFrame } from '../../../src/network/wire/frames.ts'
+import { varint } from '../../helpers/varint.ts'
+import { type Attacker, gossipData, gossipFrame, startAttacker } from '../../unit/network/attacker.ts'
 import {
   createKeyPairs,
   nextEvent,
@@ -18,7 +18,7 @@ import {
   type TestNode,
   until,
   waitReady
-} from '../../unit/network/helpers.js'
+} from '../../unit/network/helpers.ts'
 
 /** Two honest nodes; the attacks go to the first. */
 async function startHonest(

@@ -1,10 +1,10 @@
 import { mkdtemp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { findFreeRow } from '../../helpers/ports.js'
-import { quickDir } from '../../helpers/quick-dir.js'
-import { startNode, until, waitReady } from '../../unit/network/helpers.js'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import { findFreeRow } from '../../helpers/ports.ts'
+import { quickDir } from '../../helpers/quick-dir.ts'
+import { startNode, until, waitReady } from '../../unit/network/helpers.ts'
 
 it('a node with a new key finds the validators that had dialled it, and remembers no stranger', async () => {
   const dataDir = await mkdtemp(join(quickDir(), 'hp-network-'))

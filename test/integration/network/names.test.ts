@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { helloForStranger } from '../../../src/network/peers/restriction.js'
-import type { HelloInfo } from '../../../src/network/types.js'
-import { startNode, waitReady } from '../../unit/network/helpers.js'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import { helloForStranger } from '../../../src/network/peers/restriction.ts'
+import type { HelloInfo } from '../../../src/network/types.ts'
+import { startNode, waitReady } from '../../unit/network/helpers.ts'
 
 it.each([
   ['paris', 'paris'],

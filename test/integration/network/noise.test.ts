@@ -1,14 +1,14 @@
-import '../../helpers/stock-globals.js'
+import '../../helpers/stock-globals.ts'
 import { randomBytes } from 'node:crypto'
 import { setImmediate as turn } from 'node:timers/promises'
 import { defaultLogger } from '@libp2p/logger'
 import { type NoiseComponents, noise } from '@libp2p/noise'
 import type { Uint8ArrayList } from 'uint8arraylist'
 import { describe, expect, it } from 'vitest'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { toPrivateKey } from '../../../src/network/addresses/peer-id.js'
-import { repairedNoise } from '../../../src/network/patches/noise.js'
-import { MemoryStream } from '../../helpers/memory-stream.js'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import { toPrivateKey } from '../../../src/network/addresses/peer-id.ts'
+import { repairedNoise } from '../../../src/network/patches/noise.ts'
+import { MemoryStream } from '../../helpers/memory-stream.ts'
 
 /** Delivers to `other` if there is one, and otherwise keeps each write. */
 class Wire extends MemoryStream {

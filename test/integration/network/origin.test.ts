@@ -2,12 +2,12 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { expect, it, onTestFinished } from 'vitest'
-import { DialBack } from '../../../src/base/codec/pb/network.js'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { examineClaimed } from '../../../src/operator/diagnosis/announced.js'
-import { examineReach } from '../../../src/operator/diagnosis/network.js'
-import { findFreePort } from '../../helpers/ports.js'
-import { openDeadPort, startNode, until } from '../../unit/network/helpers.js'
+import { DialBack } from '../../../src/base/codec/pb/network.ts'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import { examineClaimed } from '../../../src/operator/diagnosis/announced.ts'
+import { examineReach } from '../../../src/operator/diagnosis/network.ts'
+import { findFreePort } from '../../helpers/ports.ts'
+import { openDeadPort, startNode, until } from '../../unit/network/helpers.ts'
 
 /** Passes TCP on to the port, and adds the header to the first request. */
 async function openForwarder(port: number, header = ''): Promise<string> {

@@ -1,9 +1,9 @@
 import { describe, expect, it, vi } from 'vitest'
-import type { KeyPair } from '../../../src/base/crypto/index.js'
-import { chooseForwards } from '../../../src/network/gossip/forwarding.js'
-import type { Peer } from '../../../src/network/peers/link.js'
-import { StatusExchange, type StatusExchangeParts } from '../../../src/network/protocols/status-exchange.js'
-import type { PeerStatus } from '../../../src/network/types.js'
+import type { KeyPair } from '../../../src/base/crypto/index.ts'
+import { chooseForwards } from '../../../src/network/gossip/forwarding.ts'
+import type { Peer } from '../../../src/network/peers/link.ts'
+import { StatusExchange, type StatusExchangeParts } from '../../../src/network/protocols/status-exchange.ts'
+import type { PeerStatus } from '../../../src/network/types.ts'
 import {
   createKeyPairs,
   fakeParts,
@@ -13,7 +13,7 @@ import {
   type TestNode,
   until,
   waitReady
-} from '../../unit/network/helpers.js'
+} from '../../unit/network/helpers.ts'
 
 /** On a loaded machine a timeout would choose another path, and on a fast one the requests would exceed their rate. */
 const limits = {

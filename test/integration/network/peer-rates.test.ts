@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { PeerRates, PeerTimes } from '../../../src/base/util/rates/peer-rates.js'
-import { DEFAULT_LIMITS } from '../../../src/network/index.js'
-import { collectionSizes } from '../../helpers/collection-sizes.js'
+import { PeerRates, PeerTimes } from '../../../src/base/util/rates/peer-rates.ts'
+import { DEFAULT_LIMITS } from '../../../src/network/index.ts'
+import { collectionSizes } from '../../helpers/collection-sizes.ts'
 
 const keyOf = (index: number): string => index.toString(16).padStart(64, '0')
 

@@ -1,16 +1,16 @@
-import '../../helpers/stock-globals.js'
+import '../../helpers/stock-globals.ts'
 import type { Socket } from 'node:net'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import type { Stream } from '@libp2p/interface'
 import { pipe, streamPair } from '@libp2p/utils'
 import { expect, it } from 'vitest'
-import type { KeyPair } from '../../../src/base/crypto/index.js'
-import { toPeerId } from '../../../src/network/index.js'
-import { pingByStream } from '../../../src/network/patches/ping.js'
-import { addBackpressure } from '../../../src/network/patches/relay-backpressure.js'
-import { startAttacker } from '../../unit/network/attacker.js'
-import { createKeyPairs, startNode, until } from '../../unit/network/helpers.js'
+import type { KeyPair } from '../../../src/base/crypto/index.ts'
+import { toPeerId } from '../../../src/network/index.ts'
+import { pingByStream } from '../../../src/network/patches/ping.ts'
+import { addBackpressure } from '../../../src/network/patches/relay-backpressure.ts'
+import { startAttacker } from '../../unit/network/attacker.ts'
+import { createKeyPairs, startNode, until } from '../../unit/network/helpers.ts'
 
 const MIB = 1024 * 1024
 

@@ -2,11 +2,11 @@ import { circuitRelayServer, RELAY_V2_HOP_CODEC } from '@libp2p/circuit-relay-v2
 import type { PeerId } from '@libp2p/interface'
 import { defaultLogger } from '@libp2p/logger'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { createKeyPair, type KeyPair } from '../../../src/base/crypto/index.js'
-import { toPeerId } from '../../../src/network/index.js'
-import { releaseReservations } from '../../../src/network/patches/relay.js'
-import { varint } from '../../helpers/varint.js'
-import { startAttacker } from '../../unit/network/attacker.js'
+import { createKeyPair, type KeyPair } from '../../../src/base/crypto/index.ts'
+import { toPeerId } from '../../../src/network/index.ts'
+import { releaseReservations } from '../../../src/network/patches/relay.ts'
+import { varint } from '../../helpers/varint.ts'
+import { startAttacker } from '../../unit/network/attacker.ts'
 import {
   createKeyPairs,
   nextEvent,
@@ -15,7 +15,7 @@ import {
   type TestNode,
   until,
   waitReady
-} from '../../unit/network/helpers.js'
+} from '../../unit/network/helpers.ts'
 
 const HIDDEN = { listen: { wsPort: null } }
 const RELAY = { reachability: 'public', relay: 'auto' } as const

@@ -1,13 +1,13 @@
 import type { Connection } from '@libp2p/interface'
 import { streamPair } from '@libp2p/utils'
 import { describe, expect, it } from 'vitest'
-import { RequestError } from '../../../src/network/index.js'
-import type { NetworkLimits } from '../../../src/network/limits.js'
-import { RequestClient } from '../../../src/network/requests/client.js'
-import type { RequestParts } from '../../../src/network/requests/shared.js'
-import { FRAME_END } from '../../../src/network/wire/frames.js'
-import { varint } from '../../helpers/varint.js'
-import { fakeParts, NETWORK_ID, startCluster, until } from '../../unit/network/helpers.js'
+import { RequestError } from '../../../src/network/index.ts'
+import type { NetworkLimits } from '../../../src/network/limits.ts'
+import { RequestClient } from '../../../src/network/requests/client.ts'
+import type { RequestParts } from '../../../src/network/requests/shared.ts'
+import { FRAME_END } from '../../../src/network/wire/frames.ts'
+import { varint } from '../../helpers/varint.ts'
+import { fakeParts, NETWORK_ID, startCluster, until } from '../../unit/network/helpers.ts'
 
 async function startPair(limits: Partial<NetworkLimits> = {}) {
   const [a, b] = await startCluster(2, { limits })

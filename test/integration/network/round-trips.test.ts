@@ -7,11 +7,11 @@ import { yamux } from '@libp2p/yamux'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { RequestClient } from '../../../src/network/requests/client.js'
-import type { RequestParts } from '../../../src/network/requests/shared.js'
-import { FRAME_END, FRAME_MESSAGE } from '../../../src/network/wire/frames.js'
-import { openSlowLink } from '../../helpers/slow-link.js'
-import { createKeyPairs, fakeParts, NETWORK_ID, startNode, until, waitReady } from '../../unit/network/helpers.js'
+import { RequestClient } from '../../../src/network/requests/client.ts'
+import type { RequestParts } from '../../../src/network/requests/shared.ts'
+import { FRAME_END, FRAME_MESSAGE } from '../../../src/network/wire/frames.ts'
+import { openSlowLink } from '../../helpers/slow-link.ts'
+import { createKeyPairs, fakeParts, NETWORK_ID, startNode, until, waitReady } from '../../unit/network/helpers.ts'
 
 const HIDDEN = { listen: { wsPort: null } }
 const KIB = 1024

@@ -1,14 +1,14 @@
-import '../../helpers/stock-globals.js'
+import '../../helpers/stock-globals.ts'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { createConnection, createServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { RPC } from '@libp2p/gossipsub/message'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { assemble, type Parts } from '../../../src/network/assemble.js'
-import { TOPICS } from '../../../src/network/gossip/gossip-message.js'
-import { Network } from '../../../src/network/network.js'
-import { createKeyPairs, nextEvent, startNode, type TestNode, until, waitReady } from '../../unit/network/helpers.js'
+import { assemble, type Parts } from '../../../src/network/assemble.ts'
+import { TOPICS } from '../../../src/network/gossip/gossip-message.ts'
+import { Network } from '../../../src/network/network.ts'
+import { createKeyPairs, nextEvent, startNode, type TestNode, until, waitReady } from '../../unit/network/helpers.ts'
 
 /** A way to a port of which the connections can be silenced: they stay open, and nothing passes any more. */
 async function startWay(port: number): Promise<{ port: number; silence: () => void; opened: () => number }> {

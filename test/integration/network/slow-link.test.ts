@@ -1,8 +1,8 @@
 /** Each exchange here takes longer than the deadlines that it must outlast. */
 import { expect, it } from 'vitest'
-import type { NetworkLimits } from '../../../src/network/limits.js'
-import { openSlowLink } from '../../helpers/slow-link.js'
-import { createKeyPairs, startNode, waitReady } from '../../unit/network/helpers.js'
+import type { NetworkLimits } from '../../../src/network/limits.ts'
+import { openSlowLink } from '../../helpers/slow-link.ts'
+import { createKeyPairs, startNode, waitReady } from '../../unit/network/helpers.ts'
 
 /** The near node does not listen, so the link is the only path. */
 async function connectPair(delayMs: number, limits: Partial<NetworkLimits>, answerBytes: number) {

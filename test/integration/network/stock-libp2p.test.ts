@@ -1,5 +1,5 @@
 /** Faults of libp2p between two of its own nodes on the loopback. before-admission.test.ts and others show that they are repaired. */
-import '../../helpers/stock-globals.js'
+import '../../helpers/stock-globals.ts'
 import { once } from 'node:events'
 import { createConnection, type Socket } from 'node:net'
 import { circuitRelayServer, circuitRelayTransport } from '@libp2p/circuit-relay-v2'
@@ -13,8 +13,8 @@ import { yamux } from '@libp2p/yamux'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p, type Libp2pOptions } from 'libp2p'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import type { ReservationStore } from '../../../src/network/patches/relay.js'
-import { socketOf } from '../../../src/network/patches/socket.js'
+import type { ReservationStore } from '../../../src/network/patches/relay.ts'
+import { socketOf } from '../../../src/network/patches/socket.ts'
 
 const TCP = '/ip4/127.0.0.1/tcp/0'
 const POLL = { timeout: 50_000 }

@@ -1,8 +1,8 @@
 import type { Stream, StreamMuxerFactory } from '@libp2p/interface'
 import { type YamuxMuxerInit, yamux } from '@libp2p/yamux'
 import { afterEach, describe, expect, it, vi } from 'vitest'
-import { repairedYamux } from '../../../src/network/patches/yamux.js'
-import { MemoryStream } from '../../helpers/memory-stream.js'
+import { repairedYamux } from '../../../src/network/patches/yamux.ts'
+import { MemoryStream } from '../../helpers/memory-stream.ts'
 
 const KIB = 1024
 const SYN = 1

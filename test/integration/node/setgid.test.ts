@@ -2,11 +2,11 @@ import { chmod, mkdir, mkdtemp, rm, stat, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { expect, it, onTestFinished } from 'vitest'
-import { createContractDir, loadConfig } from '../../../src/config/index.js'
-import { Lifecycle } from '../../../src/engine/lifecycle/lifecycle.js'
-import { openDisk } from '../../../src/engine/replication/disk.js'
-import { TRUE } from '../../helpers/needs.js'
-import { quickDir } from '../../helpers/quick-dir.js'
+import { createContractDir, loadConfig } from '../../../src/config/index.ts'
+import { Lifecycle } from '../../../src/engine/lifecycle/lifecycle.ts'
+import { openDisk } from '../../../src/engine/replication/disk.ts'
+import { TRUE } from '../../helpers/needs.ts'
+import { quickDir } from '../../helpers/quick-dir.ts'
 
 const log = pino({ level: 'silent' })
 

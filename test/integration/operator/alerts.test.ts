@@ -2,8 +2,8 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { expect, it } from 'vitest'
-import { findInPath } from '../../../src/base/util/executable.js'
-import { makeTempDir } from '../../helpers/cluster.js'
+import { findInPath } from '../../../src/base/util/executable.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
 
 const RULES = resolve('cfg/monitoring/alerts.yml')
 

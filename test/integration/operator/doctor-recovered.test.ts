@@ -1,16 +1,16 @@
 import { appendFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { EMPTY_OUTPUTS_ROOT } from '../../../src/base/codec/index.js'
-import { contractPaths, createContractDir } from '../../../src/config/index.js'
-import { writeRecoveries } from '../../../src/config/recoveries.js'
-import { withLedgerStore } from '../../../src/engine/replication/stopped.js'
-import { examineDirectory } from '../../../src/operator/diagnosis/stopped.js'
-import { buildRecovery } from '../../../src/storage/ledger/index.js'
-import { type Closed, GENESIS, makeChain, makeDir } from '../../unit/storage/ledger/chain.js'
+import { EMPTY_OUTPUTS_ROOT } from '../../../src/base/codec/index.ts'
+import { contractPaths, createContractDir } from '../../../src/config/index.ts'
+import { writeRecoveries } from '../../../src/config/recoveries.ts'
+import { withLedgerStore } from '../../../src/engine/replication/stopped.ts'
+import { examineDirectory } from '../../../src/operator/diagnosis/stopped.ts'
+import { buildRecovery } from '../../../src/storage/ledger/index.ts'
+import { type Closed, GENESIS, makeChain, makeDir } from '../../unit/storage/ledger/chain.ts'
 
 // These checks time the disk.
-vi.mock('../../../src/operator/diagnosis/machine.js', () => ({
+vi.mock('../../../src/operator/diagnosis/machine.ts', () => ({
   examineMachine: () => [],
   examineDiskSpeed: async () => ({ state: 'ok' })
 }))

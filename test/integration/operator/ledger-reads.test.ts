@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
-import { listLedgers, searchLedgers, showLedger } from '../../../src/operator/ledger-reads.js'
-import { summary } from '../../../src/storage/ledger/index.js'
-import { LedgerDb } from '../../../src/storage/ledger/leveldb/db.js'
-import { LedgerStore } from '../../../src/storage/ledger/store.js'
-import { certify, GENESIS, log, makeChain, makeDir, makeLedger } from '../../unit/storage/ledger/chain.js'
+import { listLedgers, searchLedgers, showLedger } from '../../../src/operator/ledger-reads.ts'
+import { summary } from '../../../src/storage/ledger/index.ts'
+import { LedgerDb } from '../../../src/storage/ledger/leveldb/db.ts'
+import { LedgerStore } from '../../../src/storage/ledger/store.ts'
+import { certify, GENESIS, log, makeChain, makeDir, makeLedger } from '../../unit/storage/ledger/chain.ts'
 
 let dir: Awaited<ReturnType<typeof makeDir>>
 let store: LedgerStore

@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { isMainThread } from 'node:worker_threads'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { createContractDir, keyFieldsOf, loadConfig, replaceKey, writeConfig } from '../../../src/config/index.js'
-import { needs } from '../../helpers/needs.js'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import { createContractDir, keyFieldsOf, loadConfig, replaceKey, writeConfig } from '../../../src/config/index.ts'
+import { needs } from '../../helpers/needs.ts'
 
 /** Any user but root, for whom permissions mean nothing. */
 const NOBODY = 65_534

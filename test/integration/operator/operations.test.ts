@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { isMainThread } from 'node:worker_threads'
 import { expect, it } from 'vitest'
-import type { NodeView } from '../../../src/operator/node-view.js'
-import { createOperations } from '../../../src/operator/operations.js'
-import { needs } from '../../helpers/needs.js'
+import type { NodeView } from '../../../src/operator/node-view.ts'
+import { createOperations } from '../../../src/operator/operations.ts'
+import { needs } from '../../helpers/needs.ts'
 
 const NOBODY = 65_534
 const canChange = process.getuid?.() === 0 && isMainThread

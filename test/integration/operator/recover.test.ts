@@ -9,29 +9,29 @@ import {
   proposalHashOf,
   SIGNING_DOMAINS,
   signPayload
-} from '../../../src/base/codec/index.js'
-import type { Signer } from '../../../src/base/crypto/index.js'
-import type { ExecutionResult, Hash } from '../../../src/base/model/index.js'
-import { withOpen } from '../../../src/base/util/files.js'
-import { SetAside } from '../../../src/base/util/set-aside.js'
-import { readChallenge } from '../../../src/client/messages.js'
-import { contractPaths, createContractDir, readRecoveries, writeRecoveries } from '../../../src/config/index.js'
-import { describeGap, describeJoinGap, findGap } from '../../../src/engine/peers/gap.js'
-import { Journal, openJournalFile } from '../../../src/engine/replication/driver/journal.js'
-import { beginJournal } from '../../../src/engine/replication/driver/journal-note.js'
-import { listRecoveries, Recoveries } from '../../../src/engine/replication/recovery/recoveries.js'
-import { forgetVotes, openLedgerStore, withLedgerStore } from '../../../src/engine/replication/stopped.js'
-import type { PeerInfo } from '../../../src/network/index.js'
-import { adviseAfterRecovery } from '../../../src/operator/offline/forget-votes.js'
-import { acceptRecoveries, recover } from '../../../src/operator/offline/recover.js'
-import { rekeyContractDir } from '../../../src/operator/offline/rekey.js'
-import { encodeExecutionRecord } from '../../../src/storage/ledger/execution-record.js'
-import { buildRecovery, verifyChain } from '../../../src/storage/ledger/index.js'
-import { KEYS } from '../../../src/storage/ledger/keys.js'
-import { RESTORED_META } from '../../../src/storage/ledger/restored.js'
-import { LedgerStore } from '../../../src/storage/ledger/store.js'
-import { writeStored } from '../../../src/storage/ledger/stored-json.js'
-import { encodeChallenge } from '../../../src/users/websocket/protocol.js'
+} from '../../../src/base/codec/index.ts'
+import type { Signer } from '../../../src/base/crypto/index.ts'
+import type { ExecutionResult, Hash } from '../../../src/base/model/index.ts'
+import { withOpen } from '../../../src/base/util/files.ts'
+import { SetAside } from '../../../src/base/util/set-aside.ts'
+import { readChallenge } from '../../../src/client/messages.ts'
+import { contractPaths, createContractDir, readRecoveries, writeRecoveries } from '../../../src/config/index.ts'
+import { describeGap, describeJoinGap, findGap } from '../../../src/engine/peers/gap.ts'
+import { Journal, openJournalFile } from '../../../src/engine/replication/driver/journal.ts'
+import { beginJournal } from '../../../src/engine/replication/driver/journal-note.ts'
+import { listRecoveries, Recoveries } from '../../../src/engine/replication/recovery/recoveries.ts'
+import { forgetVotes, openLedgerStore, withLedgerStore } from '../../../src/engine/replication/stopped.ts'
+import type { PeerInfo } from '../../../src/network/index.ts'
+import { adviseAfterRecovery } from '../../../src/operator/offline/forget-votes.ts'
+import { acceptRecoveries, recover } from '../../../src/operator/offline/recover.ts'
+import { rekeyContractDir } from '../../../src/operator/offline/rekey.ts'
+import { encodeExecutionRecord } from '../../../src/storage/ledger/execution-record.ts'
+import { buildRecovery, verifyChain } from '../../../src/storage/ledger/index.ts'
+import { KEYS } from '../../../src/storage/ledger/keys.ts'
+import { RESTORED_META } from '../../../src/storage/ledger/restored.ts'
+import { LedgerStore } from '../../../src/storage/ledger/store.ts'
+import { writeStored } from '../../../src/storage/ledger/stored-json.ts'
+import { encodeChallenge } from '../../../src/users/websocket/protocol.ts'
 import {
   certify,
   GENESIS,
@@ -41,7 +41,7 @@ import {
   makeLedger,
   SIGNERS,
   ZERO
-} from '../../unit/storage/ledger/chain.js'
+} from '../../unit/storage/ledger/chain.ts'
 
 type Result = Omit<ExecutionResult, 'configHash'>
 

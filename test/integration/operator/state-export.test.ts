@@ -2,9 +2,9 @@ import fs from 'node:fs'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { exportState, importState } from '../../../src/operator/state-export.js'
-import { hashState } from '../../../src/storage/state/index.js'
-import { makeBytes, Sandbox } from '../../unit/storage/state/helpers.js'
+import { exportState, importState } from '../../../src/operator/state-export.ts'
+import { hashState } from '../../../src/storage/state/index.ts'
+import { makeBytes, Sandbox } from '../../unit/storage/state/helpers.ts'
 
 async function open() {
   const box = new Sandbox()

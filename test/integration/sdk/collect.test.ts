@@ -1,9 +1,9 @@
 import { describe, expect, it, vi } from 'vitest'
-import type { Vote } from '../../../src/sdk/node/agreement.js'
-import { limits } from '../../../src/sdk/node/api.js'
-import { Collect } from '../../../src/sdk/node/collect.js'
-import { hashOf, LIARS_VALUES, type Plan, runCollect, TIMING } from '../../helpers/agreement-adversary.js'
-import { IS_LONG } from '../../helpers/long.js'
+import type { Vote } from '../../../src/sdk/node/agreement.ts'
+import { limits } from '../../../src/sdk/node/api.ts'
+import { Collect } from '../../../src/sdk/node/collect.ts'
+import { hashOf, LIARS_VALUES, type Plan, runCollect, TIMING } from '../../helpers/agreement-adversary.ts'
+import { IS_LONG } from '../../helpers/long.ts'
 
 const SEEDS = Number(process.env.HP_SEEDS ?? (IS_LONG ? 2000 : 80))
 /** Few runs need a full quorum of echoes, the locks or the leader's memory. These do. */

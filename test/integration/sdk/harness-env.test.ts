@@ -1,11 +1,11 @@
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { PACKAGE_DIR } from '../../../src/base/util/package.js'
-import { startNetwork } from '../../../src/sdk/testing.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { NEEDS_PYTHON } from '../../helpers/needs.js'
-import { writeTree } from '../../helpers/trees.js'
+import { PACKAGE_DIR } from '../../../src/base/util/package.ts'
+import { startNetwork } from '../../../src/sdk/testing.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { NEEDS_PYTHON } from '../../helpers/needs.ts'
+import { writeTree } from '../../helpers/trees.ts'
 
 const SDK = join(PACKAGE_DIR, 'dist/sdk')
 const PROJECT = {

@@ -1,13 +1,13 @@
 import { createHash } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
-import { Query } from '../../../src/client/live/query.js'
-import { Refusal } from '../../../src/sdk/node/api.js'
-import { fold } from '../../../src/sdk/node/lists/fold.js'
-import { checkPage, selectPage } from '../../../src/sdk/node/lists/select.js'
-import { drawFilter, FOLDED, ORDERS, RANKS, TITLES } from '../../helpers/list-filters.js'
-import { LiveOffice, type Task } from '../../helpers/live-office.js'
-import { IS_LONG } from '../../helpers/long.js'
-import { Random } from '../../sim/random.js'
+import { Query } from '../../../src/client/live/query.ts'
+import { Refusal } from '../../../src/sdk/node/api.ts'
+import { fold } from '../../../src/sdk/node/lists/fold.ts'
+import { checkPage, selectPage } from '../../../src/sdk/node/lists/select.ts'
+import { drawFilter, FOLDED, ORDERS, RANKS, TITLES } from '../../helpers/list-filters.ts'
+import { LiveOffice, type Task } from '../../helpers/live-office.ts'
+import { IS_LONG } from '../../helpers/long.ts'
+import { Random } from '../../sim/random.ts'
 
 describe('folding', () => {
   const characters = Array.from({ length: 0x20000 }, (_, code) => String.fromCodePoint(code))

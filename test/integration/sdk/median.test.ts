@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
-import type { Vote } from '../../../src/sdk/node/agreement.js'
-import { Median } from '../../../src/sdk/node/median.js'
-import { type Plan, runMedian, TIMING } from '../../helpers/agreement-adversary.js'
-import { IS_LONG } from '../../helpers/long.js'
+import type { Vote } from '../../../src/sdk/node/agreement.ts'
+import { Median } from '../../../src/sdk/node/median.ts'
+import { type Plan, runMedian, TIMING } from '../../helpers/agreement-adversary.ts'
+import { IS_LONG } from '../../helpers/long.ts'
 
 const SEEDS = Number(process.env.HP_SEEDS ?? (IS_LONG ? 20_000 : 80))
 /** Few runs need the locks and the leader's memory. These do. */

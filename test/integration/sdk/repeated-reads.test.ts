@@ -1,9 +1,9 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { PACKAGE_DIR } from '../../../src/base/util/package.js'
-import { startNetwork } from '../../../src/sdk/testing.js'
-import { makeTempDir } from '../../helpers/cluster.js'
+import { PACKAGE_DIR } from '../../../src/base/util/package.ts'
+import { startNetwork } from '../../../src/sdk/testing.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
 
 const CONTRACT = `import { serve } from ${JSON.stringify(join(PACKAGE_DIR, 'dist/sdk/contract.js'))}
 serve(({ text }, { time, node }) => ({ time, node, now: Date.now(), day: new Date().toDateString(), dice: Math.random() })[text])`

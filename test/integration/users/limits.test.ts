@@ -1,12 +1,12 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { afterEach, describe, expect, it } from 'vitest'
-import { addressGroupOf } from '../../../src/base/util/rates/address.js'
-import { TokenBucket } from '../../../src/base/util/rates/token-bucket.js'
-import { checkUserLimits } from '../../../src/config/user-limits.js'
-import { CloseCode, DEFAULT_USER_LIMITS } from '../../../src/users/index.js'
-import { NEEDS_LINUX } from '../../helpers/needs.js'
-import { opened, RawUser, startServer, type TestServer, until } from '../../unit/users/helpers.js'
+import { addressGroupOf } from '../../../src/base/util/rates/address.ts'
+import { TokenBucket } from '../../../src/base/util/rates/token-bucket.ts'
+import { checkUserLimits } from '../../../src/config/user-limits.ts'
+import { CloseCode, DEFAULT_USER_LIMITS } from '../../../src/users/index.ts'
+import { NEEDS_LINUX } from '../../helpers/needs.ts'
+import { opened, RawUser, startServer, type TestServer, until } from '../../unit/users/helpers.ts'
 
 const MIB = 1024 * 1024
 const running: TestServer[] = []

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { ListenError } from '../../../src/users/server/port.js'
-import { needs } from '../../helpers/needs.js'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import { ListenError } from '../../../src/users/server/port.ts'
+import { needs } from '../../helpers/needs.ts'
 import {
   createCertificate,
   hasOpenssl,
@@ -9,7 +9,7 @@ import {
   startServer,
   type TestServer,
   until
-} from '../../unit/users/helpers.js'
+} from '../../unit/users/helpers.ts'
 
 const running: TestServer[] = []
 

@@ -3,11 +3,11 @@ import { hash, randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { expect, it } from 'vitest'
-import { withNodes } from '../../differential/sites.js'
-import { GalleryNetwork } from '../../gallery/network.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { MAIN } from '../../helpers/node-process.js'
-import { writeTree } from '../../helpers/trees.js'
+import { withNodes } from '../../differential/sites.ts'
+import { GalleryNetwork } from '../../gallery/network.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { MAIN } from '../../helpers/node-process.ts'
+import { writeTree } from '../../helpers/trees.ts'
 
 const PROJECT = {
   'contract.json': JSON.stringify({

@@ -2,10 +2,10 @@
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { brief, openAdapted } from '../../helpers/adapted.js'
-import { NEEDS_PYTHON, needs, skipFor } from '../../helpers/needs.js'
-import { needsLanguage } from '../../helpers/projects.js'
-import { findSandboxLack } from '../../helpers/sandbox-lack.js'
+import { brief, openAdapted } from '../../helpers/adapted.ts'
+import { NEEDS_PYTHON, needs, skipFor } from '../../helpers/needs.ts'
+import { needsLanguage } from '../../helpers/projects.ts'
+import { findSandboxLack } from '../../helpers/sandbox-lack.ts'
 
 const NEEDS_SANDBOX = skipFor(await findSandboxLack())
 const REFUSAL = /^503 .*take every caller for a local one.*"localproxy": true/

@@ -1,10 +1,10 @@
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { MIRROR_FOLDER } from '../../../src/adapters/options.js'
-import { brief, openAdapted } from '../../helpers/adapted.js'
-import { skipFor } from '../../helpers/needs.js'
-import { findSandboxLack } from '../../helpers/sandbox-lack.js'
+import { MIRROR_FOLDER } from '../../../src/adapters/options.ts'
+import { brief, openAdapted } from '../../helpers/adapted.ts'
+import { skipFor } from '../../helpers/needs.ts'
+import { findSandboxLack } from '../../helpers/sandbox-lack.ts'
 
 const NEEDS_SANDBOX = skipFor(await findSandboxLack())
 const NEEDS_LEDGER = expect.stringMatching(/^405 this request changes the state/)

@@ -2,14 +2,14 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import type { AdaptedCommand } from '../../../src/adapters/options.js'
-import { WIRE } from '../../../src/base/model/wire.js'
-import { judgeProfile, profileProgram } from '../../../src/cli/debug/check/adapters/profile.js'
-import { adaptedCommandOf } from '../../../src/cli/debug/check/lab.js'
-import { brief, openAdapted, prepareAdapted } from '../../helpers/adapted.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { NEEDS_PYTHON, skipFor } from '../../helpers/needs.js'
-import { findSandboxLack } from '../../helpers/sandbox-lack.js'
+import type { AdaptedCommand } from '../../../src/adapters/options.ts'
+import { WIRE } from '../../../src/base/model/wire.ts'
+import { judgeProfile, profileProgram } from '../../../src/cli/debug/check/adapters/profile.ts'
+import { adaptedCommandOf } from '../../../src/cli/debug/check/lab.ts'
+import { brief, openAdapted, prepareAdapted } from '../../helpers/adapted.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { NEEDS_PYTHON, skipFor } from '../../helpers/needs.ts'
+import { findSandboxLack } from '../../helpers/sandbox-lack.ts'
 
 const NEEDS_SANDBOX = skipFor(await findSandboxLack())
 

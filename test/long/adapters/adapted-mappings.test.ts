@@ -1,11 +1,11 @@
 /** GETs that write through `mmap`, at a real node. */
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { GalleryNetwork } from '../../gallery/network.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { MAPPED_WRITES, serverOf } from '../../helpers/mapped-writes.js'
-import { NEEDS_PYTHON } from '../../helpers/needs.js'
-import { writeTree } from '../../helpers/trees.js'
+import { GalleryNetwork } from '../../gallery/network.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { MAPPED_WRITES, serverOf } from '../../helpers/mapped-writes.ts'
+import { NEEDS_PYTHON } from '../../helpers/needs.ts'
+import { writeTree } from '../../helpers/trees.ts'
 
 const PROJECT = {
   'contract.json': JSON.stringify({

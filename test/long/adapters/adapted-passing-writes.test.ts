@@ -9,17 +9,17 @@ import {
   parseRequest,
   parseResponse,
   SAVES_LATE
-} from '../../../src/adapters/http/message.js'
-import { readMarks } from '../../../src/adapters/http/read-verdict.js'
-import { ReadServer } from '../../../src/adapters/http/reader.js'
-import { listHolds } from '../../../src/adapters/machine.js'
-import { DEFAULT_OPTIONS } from '../../../src/adapters/options.js'
-import { flushWarnings } from '../../../src/adapters/program.js'
-import { CLOSE_WATCH } from '../../../src/base/model/close-watch.js'
-import { PACKAGE_DIR } from '../../../src/base/util/package.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { needs } from '../../helpers/needs.js'
-import { type Tree, writeTree } from '../../helpers/trees.js'
+} from '../../../src/adapters/http/message.ts'
+import { readMarks } from '../../../src/adapters/http/read-verdict.ts'
+import { ReadServer } from '../../../src/adapters/http/reader.ts'
+import { listHolds } from '../../../src/adapters/machine.ts'
+import { DEFAULT_OPTIONS } from '../../../src/adapters/options.ts'
+import { flushWarnings } from '../../../src/adapters/program.ts'
+import { CLOSE_WATCH } from '../../../src/base/model/close-watch.ts'
+import { PACKAGE_DIR } from '../../../src/base/util/package.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { needs } from '../../helpers/needs.ts'
+import { type Tree, writeTree } from '../../helpers/trees.ts'
 
 const CAN_TAKE_BACK = needs('/proc', listHolds([], tmpdir()) !== null)
 const QUICK = { shutdown: false, keepreader: 'sqlite', disposable: ['cache/', '*.log'] }

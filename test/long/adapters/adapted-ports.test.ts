@@ -2,9 +2,9 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { brief, openAdapted } from '../../helpers/adapted.js'
-import { NEEDS_PYTHON, skipFor } from '../../helpers/needs.js'
-import { findSandboxLack } from '../../helpers/sandbox-lack.js'
+import { brief, openAdapted } from '../../helpers/adapted.ts'
+import { NEEDS_PYTHON, skipFor } from '../../helpers/needs.ts'
+import { findSandboxLack } from '../../helpers/sandbox-lack.ts'
 
 const NEEDS_SANDBOX = skipFor(await findSandboxLack())
 const NODE = { adapter: 'http', binary: 'node', binargs: ['bin/app.js'] }

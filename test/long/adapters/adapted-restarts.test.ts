@@ -2,10 +2,10 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { loadConfig } from '../../../src/config/index.js'
-import { brief, openAdapted, prepareAdapted } from '../../helpers/adapted.js'
-import { NEEDS_PYTHON, skipFor } from '../../helpers/needs.js'
-import { findSandboxLack } from '../../helpers/sandbox-lack.js'
+import { loadConfig } from '../../../src/config/index.ts'
+import { brief, openAdapted, prepareAdapted } from '../../helpers/adapted.ts'
+import { NEEDS_PYTHON, skipFor } from '../../helpers/needs.ts'
+import { findSandboxLack } from '../../helpers/sandbox-lack.ts'
 
 const NEEDS_SANDBOX = skipFor(await findSandboxLack())
 const SERVER = { adapter: 'http', binary: 'node', binargs: ['bin/app.js'], adapteroptions: { shutdown: false } }

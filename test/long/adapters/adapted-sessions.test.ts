@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { brief, openAdapted, prepareAdapted } from '../../helpers/adapted.js'
-import { runCli } from '../../helpers/cli.js'
+import { brief, openAdapted, prepareAdapted } from '../../helpers/adapted.ts'
+import { runCli } from '../../helpers/cli.ts'
 
 /** It keeps its sessions in a variable, and writes beside its code for a user who is logged in. */
 const APP = `

@@ -1,9 +1,9 @@
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { runCli } from '../../helpers/cli.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { installed, talk } from '../../helpers/devnet-talk.js'
-import { writeTree } from '../../helpers/trees.js'
+import { runCli } from '../../helpers/cli.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { installed, talk } from '../../helpers/devnet-talk.ts'
+import { writeTree } from '../../helpers/trees.ts'
 
 describe('the stdio adapter', () => {
   it('runs bc', installed('bc'), async () => {

@@ -1,11 +1,11 @@
 /** A server that is neither Node.js nor Python, and so keeps its TCP port, on the machine's own loopback. */
 import { existsSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { withPort } from '../../../src/adapters/http/shared-loopback.js'
-import { brief, openAdapted } from '../../helpers/adapted.js'
-import { needs, skipFor } from '../../helpers/needs.js'
-import { findFreePort } from '../../helpers/ports.js'
-import { findSandboxLack } from '../../helpers/sandbox-lack.js'
+import { withPort } from '../../../src/adapters/http/shared-loopback.ts'
+import { brief, openAdapted } from '../../helpers/adapted.ts'
+import { needs, skipFor } from '../../helpers/needs.ts'
+import { findFreePort } from '../../helpers/ports.ts'
+import { findSandboxLack } from '../../helpers/sandbox-lack.ts'
 
 const NEEDS_SANDBOX = skipFor(await findSandboxLack())
 

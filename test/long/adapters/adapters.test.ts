@@ -1,10 +1,10 @@
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { runCli } from '../../helpers/cli.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { installed, SERVER, talk } from '../../helpers/devnet-talk.js'
-import { writeTree } from '../../helpers/trees.js'
+import { runCli } from '../../helpers/cli.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { installed, SERVER, talk } from '../../helpers/devnet-talk.ts'
+import { writeTree } from '../../helpers/trees.ts'
 
 describe('the stdio adapter', () => {
   it('runs jq with arguments', installed('jq'), async () => {

@@ -1,14 +1,14 @@
 import { cpSync, existsSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import type { ReplayReport } from '../../../src/cli/debug/replay/replay.js'
-import { listDescendants } from '../../../src/contract/process/process-tree.js'
-import { callCli } from '../../helpers/call-cli.js'
-import { Cluster, makeTempDir } from '../../helpers/cluster.js'
-import { skipFor } from '../../helpers/needs.js'
-import { findTracingLack } from '../../helpers/tracing-lack.js'
-import { writeTree } from '../../helpers/trees.js'
-import { waitUntil } from '../../helpers/wait.js'
+import type { ReplayReport } from '../../../src/cli/debug/replay/replay.ts'
+import { listDescendants } from '../../../src/contract/process/process-tree.ts'
+import { callCli } from '../../helpers/call-cli.ts'
+import { Cluster, makeTempDir } from '../../helpers/cluster.ts'
+import { skipFor } from '../../helpers/needs.ts'
+import { findTracingLack } from '../../helpers/tracing-lack.ts'
+import { writeTree } from '../../helpers/trees.ts'
+import { waitUntil } from '../../helpers/wait.ts'
 
 const SERVER = resolve('test/fixtures/world/server.cjs')
 

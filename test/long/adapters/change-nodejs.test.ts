@@ -1,7 +1,7 @@
 import { it } from 'vitest'
-import { withNetwork } from '../../helpers/nodejs-change.js'
-import { installNode, NEEDS_CONDA } from '../../helpers/sqlite-builds.js'
-import type { Tree } from '../../helpers/trees.js'
+import { withNetwork } from '../../helpers/nodejs-change.ts'
+import { installNode, NEEDS_CONDA } from '../../helpers/sqlite-builds.ts'
+import type { Tree } from '../../helpers/trees.ts'
 
 /** Node.js adds the header `Date` by itself. */
 const SERVER: Tree = {

@@ -4,10 +4,10 @@ import { once } from 'node:events'
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { brief, openAdapted } from '../../helpers/adapted.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { PATIENCE_MS } from '../../helpers/wait.js'
-import { NEEDS_TRACER } from '../../unit/adapters/world-helpers.js'
+import { brief, openAdapted } from '../../helpers/adapted.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { PATIENCE_MS } from '../../helpers/wait.ts'
+import { NEEDS_TRACER } from '../../unit/adapters/world-helpers.ts'
 
 const SERVER = `
 const fs = require('fs')

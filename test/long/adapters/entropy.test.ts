@@ -2,11 +2,11 @@
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { brief, openAdapted } from '../../helpers/adapted.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { installed } from '../../helpers/devnet-talk.js'
-import { skipFor } from '../../helpers/needs.js'
-import { findTracingLack } from '../../helpers/tracing-lack.js'
+import { brief, openAdapted } from '../../helpers/adapted.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { installed } from '../../helpers/devnet-talk.ts'
+import { skipFor } from '../../helpers/needs.ts'
+import { findTracingLack } from '../../helpers/tracing-lack.ts'
 
 const DRAW = '#include <cstdio>\n#include <random>\nint main() { printf("%u", std::random_device()()); }'
 const SERVER = `require('http').createServer(({ url }, response) =>

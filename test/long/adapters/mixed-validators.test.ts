@@ -2,14 +2,14 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { adminRequest } from '../../../src/operator/admin-api/index.js'
-import { withNodes } from '../../differential/sites.js'
-import { callCli } from '../../helpers/call-cli.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { MAIN } from '../../helpers/node-process.js'
-import { writeTree } from '../../helpers/trees.js'
-import { waitUntil } from '../../helpers/wait.js'
-import { NEEDS_TRACER } from '../../unit/adapters/world-helpers.js'
+import { adminRequest } from '../../../src/operator/admin-api/index.ts'
+import { withNodes } from '../../differential/sites.ts'
+import { callCli } from '../../helpers/call-cli.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { MAIN } from '../../helpers/node-process.ts'
+import { writeTree } from '../../helpers/trees.ts'
+import { waitUntil } from '../../helpers/wait.ts'
+import { NEEDS_TRACER } from '../../unit/adapters/world-helpers.ts'
 
 const manifestWith = (adapteroptions: object) =>
   JSON.stringify({ adapter: 'http', binary: 'node', binargs: ['bin/app.cjs'], adapteroptions })

@@ -7,10 +7,10 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { chmodSync, linkSync, mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { needs } from '../../helpers/needs.js'
-import { needsLanguage } from '../../helpers/projects.js'
-import { NEEDS_TRACER, useAdapter } from '../../unit/adapters/world-helpers.js'
-import { build, makeDir } from '../../unit/contract/helpers.js'
+import { needs } from '../../helpers/needs.ts'
+import { needsLanguage } from '../../helpers/projects.ts'
+import { NEEDS_TRACER, useAdapter } from '../../unit/adapters/world-helpers.ts'
+import { build, makeDir } from '../../unit/contract/helpers.ts'
 
 const adapt = useAdapter()
 const source = (name: string) => resolve('test/fixtures/world/probes', name)

@@ -1,8 +1,8 @@
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
-import { renderLibraries } from '../../../src/cli/project/libraries.js'
-import { Cluster, makeTempDir } from '../../helpers/cluster.js'
+import { renderLibraries } from '../../../src/cli/project/libraries.ts'
+import { Cluster, makeTempDir } from '../../helpers/cluster.ts'
 
 const NODE = `import { serve } from './hp-contract.mjs'
 serve(async (_, { party, hash }) => ({ hash, values: Object.keys(await party.collect(1)).length }))`

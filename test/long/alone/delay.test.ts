@@ -6,11 +6,11 @@ import {
   measureLedgers,
   type Spread,
   spreadOf
-} from '../../../scripts/nat-lab/figures.js'
-import type { LabNetwork } from '../../../scripts/nat-lab/network.js'
-import { talkAtAll } from '../../../scripts/nat-lab/talk.js'
-import { checkOneChain } from '../../helpers/chain.js'
-import { createNetwork, describeLab } from '../../netns/setup.js'
+} from '../../../scripts/nat-lab/figures.ts'
+import type { LabNetwork } from '../../../scripts/nat-lab/network.ts'
+import { talkAtAll } from '../../../scripts/nat-lab/talk.ts'
+import { checkOneChain } from '../../helpers/chain.ts'
+import { createNetwork, describeLab } from '../../netns/setup.ts'
 
 const NAMES = ['one', 'two', 'three', 'four']
 const DELAY_MS = 150

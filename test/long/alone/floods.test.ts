@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest'
-import { encodeGenesis } from '../../../src/base/codec/index.js'
-import { checkOneChain } from '../../helpers/chain.js'
-import { Cluster } from '../../helpers/cluster.js'
-import { askForGenesis, HostilePeer } from '../../helpers/hostile-peer.js'
-import { readKeys } from '../../helpers/malicious-peer.js'
-import { watchMemory } from '../../helpers/memory-watch.js'
-import { peerAttacks } from '../../helpers/peer-attacks.js'
-import { HOST } from '../../helpers/ports.js'
+import { encodeGenesis } from '../../../src/base/codec/index.ts'
+import { checkOneChain } from '../../helpers/chain.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import { askForGenesis, HostilePeer } from '../../helpers/hostile-peer.ts'
+import { readKeys } from '../../helpers/malicious-peer.ts'
+import { watchMemory } from '../../helpers/memory-watch.ts'
+import { peerAttacks } from '../../helpers/peer-attacks.ts'
+import { HOST } from '../../helpers/ports.ts'
 
 const MIB = 1024 * 1024
 /** What the limits on connections, streams and answers under way let one node hold beyond its memory at rest. */

@@ -3,11 +3,11 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { pino } from 'pino'
 import { describe, expect, it } from 'vitest'
-import { loadLibc } from '../../../src/base/system/libc.js'
-import { ContractRunner, DEFAULT_LIMITS, type SandboxMode } from '../../../src/contract/index.js'
-import { ControlGroup, taskLimit } from '../../../src/contract/process/control-group.js'
-import { onCleanup } from '../../helpers/cleanup.js'
-import { Cluster } from '../../helpers/cluster.js'
+import { loadLibc } from '../../../src/base/system/libc.ts'
+import { ContractRunner, DEFAULT_LIMITS, type SandboxMode } from '../../../src/contract/index.ts'
+import { ControlGroup, taskLimit } from '../../../src/contract/process/control-group.ts'
+import { onCleanup } from '../../helpers/cleanup.ts'
+import { Cluster } from '../../helpers/cluster.ts'
 
 const BOMB = new URL('../../fixtures/contracts/bomb.py', import.meta.url).pathname
 /** The bomb's own bound. */

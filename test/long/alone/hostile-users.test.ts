@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net'
 import { describe, expect, it } from 'vitest'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { checkOneChain } from '../../helpers/chain.js'
-import { Cluster } from '../../helpers/cluster.js'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import { checkOneChain } from '../../helpers/chain.ts'
+import { Cluster } from '../../helpers/cluster.ts'
 import {
   halfFrame,
   measurePace,
@@ -10,10 +10,10 @@ import {
   residentBytes,
   signChallenge,
   upgradeRaw
-} from '../../helpers/hostile-user.js'
-import { watchMemory } from '../../helpers/memory-watch.js'
-import { HOST } from '../../helpers/ports.js'
-import { userAttacks } from '../../helpers/user-attacks.js'
+} from '../../helpers/hostile-user.ts'
+import { watchMemory } from '../../helpers/memory-watch.ts'
+import { HOST } from '../../helpers/ports.ts'
+import { userAttacks } from '../../helpers/user-attacks.ts'
 
 const MIB = 1024 * 1024
 /** Beyond the memory at rest: what the limits on buffers, waiting inputs and connections let a node hold. */

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { runSoak, SOAK_EVENTS } from '../../chaos/soak.js'
-import { NEEDS_LINUX } from '../../helpers/needs.js'
+import { runSoak, SOAK_EVENTS } from '../../chaos/soak.ts'
+import { NEEDS_LINUX } from '../../helpers/needs.ts'
 
 it('a resident bank keeps its sums through kills, a void ledger and a deploy', {
   ...NEEDS_LINUX,

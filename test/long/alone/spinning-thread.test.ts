@@ -4,7 +4,7 @@
  */
 import { resolve } from 'node:path'
 import { expect, it } from 'vitest'
-import { NEEDS_TRACER, useAdapter } from '../../unit/adapters/world-helpers.js'
+import { NEEDS_TRACER, useAdapter } from '../../unit/adapters/world-helpers.ts'
 
 const adapt = useAdapter()
 const SPIN = `timer = threading.Timer(0.02, lambda: None); timer.start()

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
-import { PACKAGE_DIR } from '../../../src/base/util/package.js'
+import { PACKAGE_DIR } from '../../../src/base/util/package.ts'
 
 const SLOW = { timeout: 1_800_000 }
 

@@ -1,13 +1,13 @@
 import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { callCli } from '../../helpers/call-cli.js'
-import { runCli } from '../../helpers/cli.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { installScriptContract } from '../../helpers/hotpocket-script.js'
-import { check, LEAKY, lacks, leaksOf, PLANTED } from '../../helpers/leaks.js'
-import { skipFor } from '../../helpers/needs.js'
-import { writeFiles } from '../../unit/cli/debug/helpers.js'
+import { callCli } from '../../helpers/call-cli.ts'
+import { runCli } from '../../helpers/cli.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { installScriptContract } from '../../helpers/hotpocket-script.ts'
+import { check, LEAKY, lacks, leaksOf, PLANTED } from '../../helpers/leaks.ts'
+import { skipFor } from '../../helpers/needs.ts'
+import { writeFiles } from '../../unit/cli/debug/helpers.ts'
 
 describe('check names the cause', { ...skipFor(lacks.join('; ') || null), timeout: 600_000 }, () => {
   it('of each of ten planted leaks', async () => {

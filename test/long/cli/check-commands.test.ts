@@ -1,11 +1,11 @@
 /** What `hp-p2p check` finds out about a command under the stdio adapter. */
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { prepareAdapted } from '../../helpers/adapted.js'
-import { callCli } from '../../helpers/call-cli.js'
-import { check } from '../../helpers/checked-server.js'
-import { skipFor } from '../../helpers/needs.js'
-import { findTracingLack } from '../../helpers/tracing-lack.js'
+import { prepareAdapted } from '../../helpers/adapted.ts'
+import { callCli } from '../../helpers/call-cli.ts'
+import { check } from '../../helpers/checked-server.ts'
+import { skipFor } from '../../helpers/needs.ts'
+import { findTracingLack } from '../../helpers/tracing-lack.ts'
 
 async function projectOf(script: string, sample: string[], adapteroptions: object = { input: 'arguments' }) {
   const json = { adapter: 'stdio', binary: 'sh', binargs: ['bin/tool.sh'], sample, adapteroptions }

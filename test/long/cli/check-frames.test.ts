@@ -1,9 +1,9 @@
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { keyPairOf } from '../../../src/sdk/testing/keys.js'
-import { callCli } from '../../helpers/call-cli.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { writeFiles } from '../../unit/cli/debug/helpers.js'
+import { keyPairOf } from '../../../src/sdk/testing/keys.ts'
+import { callCli } from '../../helpers/call-cli.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { writeFiles } from '../../unit/cli/debug/helpers.ts'
 
 it('check sends frames to a contract that answers them, so an input of two lines stays one request', async () => {
   const project = join(await makeTempDir(), 'project')

@@ -1,10 +1,10 @@
 import { existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { callCli } from '../../helpers/call-cli.js'
-import { check, KEPT, makeProject, serverOf, startNetwork } from '../../helpers/checked-server.js'
-import { NEEDS_PYTHON, needs, skipFor } from '../../helpers/needs.js'
-import { findTracingLack } from '../../helpers/tracing-lack.js'
+import { callCli } from '../../helpers/call-cli.ts'
+import { check, KEPT, makeProject, serverOf, startNetwork } from '../../helpers/checked-server.ts'
+import { NEEDS_PYTHON, needs, skipFor } from '../../helpers/needs.ts'
+import { findTracingLack } from '../../helpers/tracing-lack.ts'
 
 /** The verdict with the proposals, and those as one flat object. */
 async function find(project: string) {

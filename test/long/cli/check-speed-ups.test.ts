@@ -2,11 +2,11 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { callCli } from '../../helpers/call-cli.js'
-import { check, makeProject, serverOf, startNetwork } from '../../helpers/checked-server.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { NEEDS_PYTHON, skipFor } from '../../helpers/needs.js'
-import { findTracingLack } from '../../helpers/tracing-lack.js'
+import { callCli } from '../../helpers/call-cli.ts'
+import { check, makeProject, serverOf, startNetwork } from '../../helpers/checked-server.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { NEEDS_PYTHON, skipFor } from '../../helpers/needs.ts'
+import { findTracingLack } from '../../helpers/tracing-lack.ts'
 
 const SAMPLE = ['POST / milk', 'GET /']
 const FROM_FILE = serverOf('', "if (body) fs.appendFileSync('notes', body + ' '); return load('notes')")

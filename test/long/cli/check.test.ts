@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { check, LEAKY, lacks, leaksOf, PLANTED } from '../../helpers/leaks.js'
-import { skipFor } from '../../helpers/needs.js'
+import { check, LEAKY, lacks, leaksOf, PLANTED } from '../../helpers/leaks.ts'
+import { skipFor } from '../../helpers/needs.ts'
 
 describe('check names the cause', { ...skipFor(lacks.join('; ') || null), timeout: 600_000 }, () => {
   it.each(PLANTED)('%s, planted alone', async (cause) => {

@@ -3,10 +3,10 @@ import { once } from 'node:events'
 import { closeSync, cpSync, fstatSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { callCli } from '../../helpers/call-cli.js'
-import { Cluster } from '../../helpers/cluster.js'
-import { MAIN } from '../../helpers/node-process.js'
-import { waitUntil } from '../../helpers/wait.js'
+import { callCli } from '../../helpers/call-cli.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import { MAIN } from '../../helpers/node-process.ts'
+import { waitUntil } from '../../helpers/wait.ts'
 
 it('a service logs to the journal and to its file, is followed, and is stopped', async () => {
   const cluster = await Cluster.create({ nodes: 1, contract: 'echo.sh' })

@@ -3,11 +3,11 @@ import { once } from 'node:events'
 import { chmod, readdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { runCli } from '../../helpers/cli.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { installScriptContract } from '../../helpers/hotpocket-script.js'
-import { MAIN } from '../../helpers/node-process.js'
-import { findFreeRow } from '../../helpers/ports.js'
+import { runCli } from '../../helpers/cli.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { installScriptContract } from '../../helpers/hotpocket-script.ts'
+import { MAIN } from '../../helpers/node-process.ts'
+import { findFreeRow } from '../../helpers/ports.ts'
 
 async function writeProgram(path: string, lines: string[]): Promise<string> {
   await writeFile(path, `${lines.join('\n')}\n`)

@@ -2,9 +2,9 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { callCli } from '../../helpers/call-cli.js'
-import { type CliResult, runCli } from '../../helpers/cli.js'
-import { startCounters } from '../../helpers/counter-cluster.js'
+import { callCli } from '../../helpers/call-cli.ts'
+import { type CliResult, runCli } from '../../helpers/cli.ts'
+import { startCounters } from '../../helpers/counter-cluster.ts'
 
 const cluster = await startCounters(
   { nodes: 2, config: { binsettings: ['resident=true', 'budget=60000'], exectimeout: 300_000 } },

@@ -4,10 +4,10 @@ import { chmod, mkdir, mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { createProgram } from '../../../src/cli/start/program.js'
-import { loadConfig } from '../../../src/config/index.js'
-import { HAS_PYTHON, needs } from '../../helpers/needs.js'
-import { BIN, type CliResult, finishCli } from '../../unit/cli/run-cli.js'
+import { createProgram } from '../../../src/cli/start/program.ts'
+import { loadConfig } from '../../../src/config/index.ts'
+import { HAS_PYTHON, needs } from '../../helpers/needs.ts'
+import { BIN, type CliResult, finishCli } from '../../unit/cli/run-cli.ts'
 
 vi.setConfig({ testTimeout: 60_000 })
 

@@ -1,13 +1,13 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { HotPocketClient } from '../../../src/client/node.js'
-import { callCli, callJson } from '../../helpers/call-cli.js'
-import { onCleanup } from '../../helpers/cleanup.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { NodeProcess } from '../../helpers/node-process.js'
-import { findFreePort, HOST } from '../../helpers/ports.js'
-import { waitUntil } from '../../helpers/wait.js'
+import { HotPocketClient } from '../../../src/client/node.ts'
+import { callCli, callJson } from '../../helpers/call-cli.ts'
+import { onCleanup } from '../../helpers/cleanup.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { NodeProcess } from '../../helpers/node-process.ts'
+import { findFreePort, HOST } from '../../helpers/ports.ts'
+import { waitUntil } from '../../helpers/wait.ts'
 
 it("a new project's network takes only signed inputs, and serves one-time users while its program asks for that", async () => {
   const folder = await makeTempDir()

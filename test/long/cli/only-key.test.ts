@@ -2,16 +2,16 @@
 import fs from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, it, vi } from 'vitest'
-import { installService } from '../../../src/cli/service/install.js'
-import { removeService } from '../../../src/cli/service/remove.js'
-import { contractPaths } from '../../../src/config/index.js'
-import { callCli } from '../../helpers/call-cli.js'
-import { Cluster, makeTempDir } from '../../helpers/cluster.js'
+import { installService } from '../../../src/cli/service/install.ts'
+import { removeService } from '../../../src/cli/service/remove.ts'
+import { contractPaths } from '../../../src/config/index.ts'
+import { callCli } from '../../helpers/call-cli.ts'
+import { Cluster, makeTempDir } from '../../helpers/cluster.ts'
 
 const service = vi.hoisted(() => ({ dir: '', pid: 0 }))
 
-vi.mock('../../../src/cli/service/places.js', async (original) => {
-  const real = await original<typeof import('../../../src/cli/service/places.js')>()
+vi.mock('../../../src/cli/service/places.ts', async (original) => {
+  const real = await original<typeof import('../../../src/cli/service/places.ts')>()
   return {
     ...real,
     get NODES() {
@@ -20,12 +20,12 @@ vi.mock('../../../src/cli/service/places.js', async (original) => {
     serviceOf: (dir: string) => ({ ...real.serviceOf(dir), dir: service.dir })
   }
 })
-vi.mock('../../../src/cli/service/plan.js', () => ({ carryOut: (plan: () => Promise<unknown>) => plan() }))
-vi.mock('../../../src/cli/service/search-path.js', () => ({
+vi.mock('../../../src/cli/service/plan.ts', () => ({ carryOut: (plan: () => Promise<unknown>) => plan() }))
+vi.mock('../../../src/cli/service/search-path.ts', () => ({
   planSearchPath: async () => ['', []],
   findOwnNode: async () => null
 }))
-vi.mock('../../../src/cli/service/units.js', async (original) => ({
+vi.mock('../../../src/cli/service/units.ts', async (original) => ({
   ...(await original<object>()),
   showUnit: async (_: string, property: string) => (property === 'MainPID' ? String(service.pid) : '')
 }))

@@ -4,11 +4,11 @@ import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { beforeAll, expect, it } from 'vitest'
-import type { DeploymentsView, LedgerSummary, NodeStatus } from '../../../src/operator/admin-api/index.js'
-import { callCli, callJson } from '../../helpers/call-cli.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { MAIN } from '../../helpers/node-process.js'
-import { startDevnet } from '../../helpers/release.js'
+import type { DeploymentsView, LedgerSummary, NodeStatus } from '../../../src/operator/admin-api/index.ts'
+import { callCli, callJson } from '../../helpers/call-cli.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { MAIN } from '../../helpers/node-process.ts'
+import { startDevnet } from '../../helpers/release.ts'
 
 const cwd = await makeTempDir()
 const node = join(cwd, 'net/node1')

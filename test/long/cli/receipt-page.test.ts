@@ -2,12 +2,12 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect, it } from 'vitest'
-import type { NodeStatus } from '../../../src/operator/admin-api/index.js'
-import { HAS_BROWSER, openPage } from '../../helpers/browser.js'
-import { callJson } from '../../helpers/call-cli.js'
-import { runCli } from '../../helpers/cli.js'
-import { startCounters } from '../../helpers/counter-cluster.js'
-import { needs } from '../../helpers/needs.js'
+import type { NodeStatus } from '../../../src/operator/admin-api/index.ts'
+import { HAS_BROWSER, openPage } from '../../helpers/browser.ts'
+import { callJson } from '../../helpers/call-cli.ts'
+import { runCli } from '../../helpers/cli.ts'
+import { startCounters } from '../../helpers/counter-cluster.ts'
+import { needs } from '../../helpers/needs.ts'
 
 it('an auditor checks receipts in a browser that is offline', needs('Chromium', HAS_BROWSER), async () => {
   const cluster = await startCounters({ nodes: 1 })

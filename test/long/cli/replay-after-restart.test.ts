@@ -1,10 +1,10 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import type { ReplayReport } from '../../../src/cli/debug/replay/replay.js'
-import { prepareAdapted } from '../../helpers/adapted.js'
-import { runCli } from '../../helpers/cli.js'
-import { Cluster, makeTempDir } from '../../helpers/cluster.js'
+import type { ReplayReport } from '../../../src/cli/debug/replay/replay.ts'
+import { prepareAdapted } from '../../helpers/adapted.ts'
+import { runCli } from '../../helpers/cli.ts'
+import { Cluster, makeTempDir } from '../../helpers/cluster.ts'
 
 /**
  * Stores its count of requests, which begins again at each start. A path that begins with /held waits for a file, and

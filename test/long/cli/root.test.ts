@@ -5,10 +5,10 @@ import { readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { connect } from 'node:tls'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
-import { findFreePort } from '../../helpers/ports.js'
-import { judge, LINES, listCommands, OPTION_LINES, SCENES } from '../../helpers/root-oracle.js'
-import { ACCOUNT, giveTo, NEEDS_USERS, NODES, OPERATOR, SharedMachine, STRANGER } from '../../helpers/shared-machine.js'
-import { waitUntil } from '../../helpers/wait.js'
+import { findFreePort } from '../../helpers/ports.ts'
+import { judge, LINES, listCommands, OPTION_LINES, SCENES } from '../../helpers/root-oracle.ts'
+import { ACCOUNT, giveTo, NEEDS_USERS, NODES, OPERATOR, SharedMachine, STRANGER } from '../../helpers/shared-machine.ts'
+import { waitUntil } from '../../helpers/wait.ts'
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 120_000 })
 

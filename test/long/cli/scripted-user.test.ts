@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { runCli } from '../../helpers/cli.js'
-import { Cluster } from '../../helpers/cluster.js'
+import { runCli } from '../../helpers/cli.ts'
+import { Cluster } from '../../helpers/cluster.ts'
 
 describe('a scripted client', () => {
   it('ends with 0 when all its lines are executed and their outputs printed, however many these are', async () => {

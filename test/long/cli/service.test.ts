@@ -4,8 +4,8 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { WebSocket } from 'ws'
-import { errorCodeOf } from '../../../src/base/util/thrown.js'
-import { Cluster } from '../../helpers/cluster.js'
+import { errorCodeOf } from '../../../src/base/util/thrown.ts'
+import { Cluster } from '../../helpers/cluster.ts'
 
 /** A process and all that it has started, as /proc has them. */
 async function treeOf(pid: number): Promise<number[]> {

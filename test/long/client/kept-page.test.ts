@@ -6,14 +6,14 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { join } from 'node:path'
 import { buildSync } from 'esbuild'
 import { describe, expect, it } from 'vitest'
-import { PACKAGE_DIR } from '../../../src/base/util/package.js'
-import { HAS_BROWSER, openPage } from '../../helpers/browser.js'
-import { onCleanup } from '../../helpers/cleanup.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { type Browser, NEEDS_FIREFOX, openFirefox } from '../../helpers/firefox.js'
-import { needs } from '../../helpers/needs.js'
-import { findFreePort } from '../../helpers/ports.js'
-import { PATIENCE_MS } from '../../helpers/wait.js'
+import { PACKAGE_DIR } from '../../../src/base/util/package.ts'
+import { HAS_BROWSER, openPage } from '../../helpers/browser.ts'
+import { onCleanup } from '../../helpers/cleanup.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { type Browser, NEEDS_FIREFOX, openFirefox } from '../../helpers/firefox.ts'
+import { needs } from '../../helpers/needs.ts'
+import { findFreePort } from '../../helpers/ports.ts'
+import { PATIENCE_MS } from '../../helpers/wait.ts'
 
 const entryPoints = [`${PACKAGE_DIR}/src/client/page/index.ts`]
 const LIBRARY = buildSync({ entryPoints, bundle: true, write: false, globalName: 'hp' }).outputFiles[0]?.text

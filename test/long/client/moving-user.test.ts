@@ -1,13 +1,13 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { expect, it, vi } from 'vitest'
-import { inputIdOf } from '../../../src/base/codec/input-id.js'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { HotPocketClient } from '../../../src/client/node.js'
-import { readChain } from '../../helpers/chain.js'
-import { Cluster } from '../../helpers/cluster.js'
-import { FIRST_SEED } from '../../helpers/long.js'
-import { waitUntil } from '../../helpers/wait.js'
-import { Random } from '../../sim/random.js'
+import { inputIdOf } from '../../../src/base/codec/input-id.ts'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import { HotPocketClient } from '../../../src/client/node.ts'
+import { readChain } from '../../helpers/chain.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import { FIRST_SEED } from '../../helpers/long.ts'
+import { waitUntil } from '../../helpers/wait.ts'
+import { Random } from '../../sim/random.ts'
 
 // Nodes start several times here, on machines that may be slow.
 vi.setConfig({ testTimeout: 240_000 })

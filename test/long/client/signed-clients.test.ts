@@ -3,12 +3,12 @@ import { copyFile, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, it, onTestFinished } from 'vitest'
-import { HotPocketClient, loadOrCreateKeyFile, QuorumClient, verifyReceipt } from '../../../src/client/node.js'
-import { callCli } from '../../helpers/call-cli.js'
-import { runCli } from '../../helpers/cli.js'
-import { Cluster } from '../../helpers/cluster.js'
-import { NEEDS_PYTHON } from '../../helpers/needs.js'
-import { writeTree } from '../../helpers/trees.js'
+import { HotPocketClient, loadOrCreateKeyFile, QuorumClient, verifyReceipt } from '../../../src/client/node.ts'
+import { callCli } from '../../helpers/call-cli.ts'
+import { runCli } from '../../helpers/cli.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import { NEEDS_PYTHON } from '../../helpers/needs.ts'
+import { writeTree } from '../../helpers/trees.ts'
 
 const fileOf = (path: string) => new URL(path, import.meta.url).pathname
 const SLOW = { timeoutMs: 200_000 }

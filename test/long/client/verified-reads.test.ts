@@ -2,9 +2,9 @@ import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { expect, it, onTestFinished } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
-import { HotPocketClient } from '../../../src/client/node.js'
-import { runCli } from '../../helpers/cli.js'
-import { startCounters } from '../../helpers/counter-cluster.js'
+import { HotPocketClient } from '../../../src/client/node.ts'
+import { runCli } from '../../helpers/cli.ts'
+import { startCounters } from '../../helpers/counter-cluster.ts'
 
 const SLOW = { timeout: 200_000 }
 

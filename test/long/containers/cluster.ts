@@ -2,7 +2,7 @@
 import { hash, randomBytes } from 'node:crypto'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { ADDRESS, type Lab } from './lab.js'
+import { ADDRESS, type Lab } from './lab.ts'
 
 const PODS = '10.244.0.0/24'
 const SERVICES = '10.96.0.0/24'

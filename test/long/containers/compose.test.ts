@@ -2,9 +2,9 @@
 import { appendFile, mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
-import { CLI, type Docker, startDocker } from './docker.js'
-import { failAfterFailure, Lab, NEEDS_LAB } from './lab.js'
-import { ALL, Validators } from './network.js'
+import { CLI, type Docker, startDocker } from './docker.ts'
+import { failAfterFailure, Lab, NEEDS_LAB } from './lab.ts'
+import { ALL, Validators } from './network.ts'
 
 const FOLDER = 'cfg/container/validators'
 const SERVICES = ALL.map((index) => `node${index + 1}`)

@@ -3,9 +3,9 @@ import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { MAIN } from '../../helpers/node-process.js'
-import { type Tree, writeTree } from '../../helpers/trees.js'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { MAIN } from '../../helpers/node-process.ts'
+import { type Tree, writeTree } from '../../helpers/trees.ts'
 
 const COMPOSE = readFileSync(new URL('../../../cfg/container/validators/compose.yaml', import.meta.url), 'utf8')
 const FLAGS = /hp-container (prepare.*--validators)/.exec(COMPOSE)?.[1]?.split(' ') ?? []

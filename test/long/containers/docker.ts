@@ -1,11 +1,11 @@
 /** Docker's engine in a lab, with what a reader of the guide has at hand: checkouts of hp-p2p, and a project. */
 import { readFile, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
-import { linesWith } from '../../helpers/container-guide.js'
-import { PREVIOUS_RELEASE } from '../../helpers/old-release.js'
-import { run } from '../../helpers/pack.js'
-import { fetchBaseImage } from './downloads.js'
-import { ADDRESS, Lab } from './lab.js'
+import { linesWith } from '../../helpers/container-guide.ts'
+import { PREVIOUS_RELEASE } from '../../helpers/old-release.ts'
+import { run } from '../../helpers/pack.ts'
+import { fetchBaseImage } from './downloads.ts'
+import { ADDRESS, Lab } from './lab.ts'
 
 export const REPOSITORY = resolve(import.meta.dirname, '../../..')
 export const CLI = [process.execPath, join(REPOSITORY, 'dist/cli/bin.cjs')] as const

@@ -2,8 +2,8 @@
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { cached } from '../../helpers/cached-folder.js'
-import { bootstrap } from '../../helpers/machines.js'
+import { cached } from '../../helpers/cached-folder.ts'
+import { bootstrap } from '../../helpers/machines.ts'
 
 /** Debian 12's Docker and containerd are too old. Those of a later Debian run on it. */
 export const fetchTools = (): Promise<string> =>

@@ -9,10 +9,10 @@ import { mkdtemp } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import type { TestContext } from 'vitest'
-import { needs } from '../../helpers/needs.js'
-import { run } from '../../helpers/pack.js'
-import { waitUntil } from '../../helpers/wait.js'
-import { fetchTools } from './downloads.js'
+import { needs } from '../../helpers/needs.ts'
+import { run } from '../../helpers/pack.ts'
+import { waitUntil } from '../../helpers/wait.ts'
+import { fetchTools } from './downloads.ts'
 
 const TOOLS = ['debootstrap', 'dpkg-scanpackages', 'age', 'jq', 'podman', 'iptables', 'nft', 'micromamba']
 

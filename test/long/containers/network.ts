@@ -1,10 +1,10 @@
 /** What the tests of Compose and Kubernetes both do with four validators that run the counter of `hp-p2p init`. */
 import { join } from 'node:path'
 import { expect } from 'vitest'
-import { adminRequest, type NodeStatus } from '../../../src/operator/admin-api/index.js'
-import { waitUntil } from '../../helpers/wait.js'
-import { REPOSITORY } from './docker.js'
-import { type Lab, LONG } from './lab.js'
+import { adminRequest, type NodeStatus } from '../../../src/operator/admin-api/index.ts'
+import { waitUntil } from '../../helpers/wait.ts'
+import { REPOSITORY } from './docker.ts'
+import { type Lab, LONG } from './lab.ts'
 
 export const ALL = [0, 1, 2, 3]
 const LOAD_EVERY_MS = 1000

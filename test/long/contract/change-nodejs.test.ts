@@ -2,12 +2,12 @@
 import { cpSync, readFileSync, rmSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { PACKAGE_DIR } from '../../../src/base/util/package.js'
-import { runCli } from '../../helpers/cli.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { withNetwork } from '../../helpers/nodejs-change.js'
-import { abiOf, installBetterSqlite, installNode, NEEDS_CONDA, NEEDS_CXX } from '../../helpers/sqlite-builds.js'
-import { type Tree, writeTree } from '../../helpers/trees.js'
+import { PACKAGE_DIR } from '../../../src/base/util/package.ts'
+import { runCli } from '../../helpers/cli.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { withNetwork } from '../../helpers/nodejs-change.ts'
+import { abiOf, installBetterSqlite, installNode, NEEDS_CONDA, NEEDS_CXX } from '../../helpers/sqlite-builds.ts'
+import { type Tree, writeTree } from '../../helpers/trees.ts'
 
 /** The first run compiles better-sqlite3 twice. */
 const TIMEOUT = { timeout: 1_200_000 }

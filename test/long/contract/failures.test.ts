@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { checkOneChain } from '../../helpers/chain.js'
-import { Cluster } from '../../helpers/cluster.js'
+import { checkOneChain } from '../../helpers/chain.ts'
+import { Cluster } from '../../helpers/cluster.ts'
 
 describe('a contract that goes wrong', () => {
   it('has no effect for that ledger: users are told and the chain goes on', async () => {

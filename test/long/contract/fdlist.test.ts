@@ -1,2 +1,2 @@
 // CI leaves out the 1,000 users of a bash script.
-import '../../integration/contract/fdlist.test.js'
+import '../../integration/contract/fdlist.test.ts'

@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { Cluster } from '../../helpers/cluster.js'
-import { installScriptContract } from '../../helpers/hotpocket-script.js'
-import { joinBy } from '../../helpers/join.js'
+import { Cluster } from '../../helpers/cluster.ts'
+import { installScriptContract } from '../../helpers/hotpocket-script.ts'
+import { joinBy } from '../../helpers/join.ts'
 
 const CONFIG = {
   ...{ interface: 'hotpocket', unsignedinputs: 'on', hpport: 0, threshold: 80, contractkey: true },

@@ -1,11 +1,11 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import type { NodeStatus } from '../../../src/operator/admin-api/index.js'
-import { Cluster } from '../../helpers/cluster.js'
-import type { NodeProcess } from '../../helpers/node-process.js'
-import { ProjectNetwork } from '../../helpers/project-network.js'
-import { waitUntil } from '../../helpers/wait.js'
+import type { NodeStatus } from '../../../src/operator/admin-api/index.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import type { NodeProcess } from '../../helpers/node-process.ts'
+import { ProjectNetwork } from '../../helpers/project-network.ts'
+import { waitUntil } from '../../helpers/wait.ts'
 
 const SLOW = { timeout: 400_000 }
 const find = ({ conditions }: NodeStatus, code: string) => conditions?.find((each) => each.code === code)

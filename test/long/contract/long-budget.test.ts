@@ -1,10 +1,10 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { loadConfig } from '../../../src/config/index.js'
-import { callCli } from '../../helpers/call-cli.js'
-import { runCli } from '../../helpers/cli.js'
-import { Cluster } from '../../helpers/cluster.js'
+import { loadConfig } from '../../../src/config/index.ts'
+import { callCli } from '../../helpers/call-cli.ts'
+import { runCli } from '../../helpers/cli.ts'
+import { Cluster } from '../../helpers/cluster.ts'
 
 const cluster = await Cluster.start({ contract: 'echo.sh', nodes: 1 })
 const { dir } = cluster.node(0)

@@ -1,9 +1,9 @@
 import { connect, type Socket } from 'node:net'
 import { expect, it, vi } from 'vitest'
-import { checkOneChain } from '../../helpers/chain.js'
-import { onCleanup } from '../../helpers/cleanup.js'
-import { Cluster } from '../../helpers/cluster.js'
-import { HOST } from '../../helpers/ports.js'
+import { checkOneChain } from '../../helpers/chain.ts'
+import { onCleanup } from '../../helpers/cleanup.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import { HOST } from '../../helpers/ports.ts'
 
 vi.setConfig({ testTimeout: 300_000 })
 

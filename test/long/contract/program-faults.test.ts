@@ -1,14 +1,14 @@
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { HotPocketClient } from '../../../src/client/node.js'
-import { callCli } from '../../helpers/call-cli.js'
-import { runCli } from '../../helpers/cli.js'
-import { Cluster, makeTempDir } from '../../helpers/cluster.js'
-import { skipFor } from '../../helpers/needs.js'
-import { unpackRelease } from '../../helpers/release.js'
-import { findSandboxLack } from '../../helpers/sandbox-lack.js'
-import { waitUntil } from '../../helpers/wait.js'
+import { HotPocketClient } from '../../../src/client/node.ts'
+import { callCli } from '../../helpers/call-cli.ts'
+import { runCli } from '../../helpers/cli.ts'
+import { Cluster, makeTempDir } from '../../helpers/cluster.ts'
+import { skipFor } from '../../helpers/needs.ts'
+import { unpackRelease } from '../../helpers/release.ts'
+import { findSandboxLack } from '../../helpers/sandbox-lack.ts'
+import { waitUntil } from '../../helpers/wait.ts'
 
 const NEEDS_SANDBOX = skipFor(await findSandboxLack())
 const cluster = await Cluster.start({ contract: 'echo.sh', nodes: 1 })

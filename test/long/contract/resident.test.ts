@@ -1,13 +1,13 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { HotPocketClient } from '../../../src/client/node.js'
-import { adminRequest } from '../../../src/operator/admin-api/index.js'
-import { callCli } from '../../helpers/call-cli.js'
-import { runCli } from '../../helpers/cli.js'
-import { Cluster, makeTempDir } from '../../helpers/cluster.js'
-import { HOST } from '../../helpers/ports.js'
-import { isAlive, until } from '../../unit/contract/helpers.js'
+import { HotPocketClient } from '../../../src/client/node.ts'
+import { adminRequest } from '../../../src/operator/admin-api/index.ts'
+import { callCli } from '../../helpers/call-cli.ts'
+import { runCli } from '../../helpers/cli.ts'
+import { Cluster, makeTempDir } from '../../helpers/cluster.ts'
+import { HOST } from '../../helpers/ports.ts'
+import { isAlive, until } from '../../unit/contract/helpers.ts'
 
 const project = await makeTempDir()
 await runCli(['init', project])

@@ -1,13 +1,13 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, it, vi } from 'vitest'
-import { checkOneChain, expectOutputsKept, inputsOf, readChain } from '../../helpers/chain.js'
-import { runCli, runJson } from '../../helpers/cli.js'
-import { Cluster } from '../../helpers/cluster.js'
-import { expectNoDoubleVotes } from '../../helpers/double-votes.js'
-import { FIRST_SEED } from '../../helpers/long.js'
-import type { NodeProcess } from '../../helpers/node-process.js'
-import { Talker } from '../../helpers/talker.js'
-import { Random } from '../../sim/random.js'
+import { checkOneChain, expectOutputsKept, inputsOf, readChain } from '../../helpers/chain.ts'
+import { runCli, runJson } from '../../helpers/cli.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import { expectNoDoubleVotes } from '../../helpers/double-votes.ts'
+import { FIRST_SEED } from '../../helpers/long.ts'
+import type { NodeProcess } from '../../helpers/node-process.ts'
+import { Talker } from '../../helpers/talker.ts'
+import { Random } from '../../sim/random.ts'
 
 /** Ledgers that the node misses. */
 const MISSED = 300

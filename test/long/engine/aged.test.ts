@@ -3,11 +3,11 @@
 import { mkdtemp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, it, vi } from 'vitest'
-import { makeFixture } from '../../../scripts/bench/aged/fixture.js'
-import { ROWS, type RowName, tryRow } from '../../../scripts/bench/aged/rows.js'
-import { Scene } from '../../../scripts/bench/aged/scene.js'
-import { MAIN } from '../../helpers/node-process.js'
-import { quickDir } from '../../helpers/quick-dir.js'
+import { makeFixture } from '../../../scripts/bench/aged/fixture.ts'
+import { ROWS, type RowName, tryRow } from '../../../scripts/bench/aged/rows.ts'
+import { Scene } from '../../../scripts/bench/aged/scene.ts'
+import { MAIN } from '../../helpers/node-process.ts'
+import { quickDir } from '../../helpers/quick-dir.ts'
 
 vi.setConfig({ testTimeout: 240_000, hookTimeout: 240_000 })
 

@@ -2,9 +2,9 @@ import { readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import { describe, expect, it } from 'vitest'
-import { contractPaths } from '../../../src/config/index.js'
-import { checkOneChain } from '../../helpers/chain.js'
-import { Cluster } from '../../helpers/cluster.js'
+import { contractPaths } from '../../../src/config/index.ts'
+import { checkOneChain } from '../../helpers/chain.ts'
+import { Cluster } from '../../helpers/cluster.ts'
 
 /** Flips a bit of the last value but some whose key begins so. @returns the number of the last ledger */
 async function flipBit(path: string, prefix: string, fromEnd: number): Promise<number> {

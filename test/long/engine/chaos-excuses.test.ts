@@ -1,13 +1,13 @@
 /** Chaos must not take a node's own corruption for damage that it has done itself. */
 import { ClassicLevel } from 'classic-level'
 import { expect, it, onTestFinished } from 'vitest'
-import { contractPaths } from '../../../src/config/index.js'
-import { Faults } from '../../chaos/faults.js'
-import { drawManifest, type FaultKind } from '../../chaos/manifest.js'
-import { ChaosNetwork } from '../../chaos/network.js'
-import { Timeline } from '../../chaos/timeline.js'
-import { Watch } from '../../chaos/watch.js'
-import { NEEDS_LINUX } from '../../helpers/needs.js'
+import { contractPaths } from '../../../src/config/index.ts'
+import { Faults } from '../../chaos/faults.ts'
+import { drawManifest, type FaultKind } from '../../chaos/manifest.ts'
+import { ChaosNetwork } from '../../chaos/network.ts'
+import { Timeline } from '../../chaos/timeline.ts'
+import { Watch } from '../../chaos/watch.ts'
+import { NEEDS_LINUX } from '../../helpers/needs.ts'
 
 const REFUSAL = /A damaged ledger store/
 

@@ -1,2 +1,2 @@
 // CI plays only the first three faults.
-import '../../process/chaos.test.js'
+import '../../process/chaos.test.ts'

@@ -2,10 +2,10 @@ import { existsSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { HotPocketClient } from '../../../src/client/node.js'
-import { Cluster } from '../../helpers/cluster.js'
-import { HotPocketUser } from '../../helpers/hotpocket-user.js'
-import { findFreePort, HOST } from '../../helpers/ports.js'
+import { HotPocketClient } from '../../../src/client/node.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import { HotPocketUser } from '../../helpers/hotpocket-user.ts'
+import { findFreePort, HOST } from '../../helpers/ports.ts'
 
 it('a stopping node answers the inputs that it has, and refuses new ones, on both ports', async () => {
   const hpport = await findFreePort()

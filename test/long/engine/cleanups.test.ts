@@ -3,11 +3,11 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { callCli } from '../../helpers/call-cli.js'
-import { runCli } from '../../helpers/cli.js'
-import { Cluster, makeTempDir } from '../../helpers/cluster.js'
-import type { NodeProcess } from '../../helpers/node-process.js'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import { callCli } from '../../helpers/call-cli.ts'
+import { runCli } from '../../helpers/cli.ts'
+import { Cluster, makeTempDir } from '../../helpers/cluster.ts'
+import type { NodeProcess } from '../../helpers/node-process.ts'
 
 const LOGS = /^hist\/.*\.log$/
 const OPEN_FILES = /^hist\/.*(\.log|journal|delivered|CURRENT|ledgers\/MANIFEST-\d+|genesis)$/

@@ -1,2 +1,2 @@
 // CI freezes no validators here, and kills all of them only once.
-import '../../process/crashes.test.js'
+import '../../process/crashes.test.ts'

@@ -1,8 +1,8 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { runCli } from '../../helpers/cli.js'
-import { Cluster, makeTempDir } from '../../helpers/cluster.js'
+import { runCli } from '../../helpers/cli.ts'
+import { Cluster, makeTempDir } from '../../helpers/cluster.ts'
 
 it('tells in the log and in status what differs, for an outvoted node and for a void ledger', {
   timeout: 600_000

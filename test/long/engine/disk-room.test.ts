@@ -1,8 +1,8 @@
 import { describe, expect, it, vi } from 'vitest'
-import { Cluster } from '../../helpers/cluster.js'
-import { needs } from '../../helpers/needs.js'
-import { giveDisk } from '../../helpers/node-disk.js'
-import { canMountDisks } from '../../helpers/small-disk.js'
+import { Cluster } from '../../helpers/cluster.ts'
+import { needs } from '../../helpers/needs.ts'
+import { giveDisk } from '../../helpers/node-disk.ts'
+import { canMountDisks } from '../../helpers/small-disk.ts'
 
 /** What the contract writes takes seconds to fill it: a node that is kept waiting still looks in time. */
 const DISK_MB = 128

@@ -2,12 +2,12 @@ import { cp, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, vi } from 'vitest'
-import type { DoctorReport } from '../../../src/operator/admin-api/index.js'
-import { callCli } from '../../helpers/call-cli.js'
-import { onCleanup } from '../../helpers/cleanup.js'
-import { Cluster } from '../../helpers/cluster.js'
-import { mountFoldingDisk, releaseDisk } from '../../helpers/small-disk.js'
-import { warningsOf } from '../../helpers/warnings.js'
+import type { DoctorReport } from '../../../src/operator/admin-api/index.ts'
+import { callCli } from '../../helpers/call-cli.ts'
+import { onCleanup } from '../../helpers/cleanup.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import { mountFoldingDisk, releaseDisk } from '../../helpers/small-disk.ts'
+import { warningsOf } from '../../helpers/warnings.ts'
 
 vi.setConfig({ testTimeout: 300_000 })
 

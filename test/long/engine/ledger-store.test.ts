@@ -1,2 +1,2 @@
 // CI damages only a pruned store, and kills fewer writers.
-import '../../integration/storage/ledger/crash.test.js'
+import '../../integration/storage/ledger/crash.test.ts'

@@ -1,12 +1,12 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { adminRequest } from '../../../src/operator/admin-api/index.js'
-import { checkOneChain } from '../../helpers/chain.js'
-import { Cluster } from '../../helpers/cluster.js'
-import { expectNoDoubleVotes } from '../../helpers/double-votes.js'
-import type { User } from '../../helpers/user.js'
-import { warningsOf } from '../../helpers/warnings.js'
+import { adminRequest } from '../../../src/operator/admin-api/index.ts'
+import { checkOneChain } from '../../helpers/chain.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import { expectNoDoubleVotes } from '../../helpers/double-votes.ts'
+import type { User } from '../../helpers/user.ts'
+import { warningsOf } from '../../helpers/warnings.ts'
 
 /** A validator that lost its journal is silent for about a minute, and never for less than this. */
 const SILENT_MS = 50_000

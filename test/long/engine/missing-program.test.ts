@@ -1,11 +1,11 @@
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { contractPaths } from '../../../src/config/index.js'
-import { callCli } from '../../helpers/call-cli.js'
-import { Cluster } from '../../helpers/cluster.js'
-import { editConfig } from '../../helpers/node-dir.js'
-import { findFreePort, HOST } from '../../helpers/ports.js'
+import { contractPaths } from '../../../src/config/index.ts'
+import { callCli } from '../../helpers/call-cli.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import { editConfig } from '../../helpers/node-dir.ts'
+import { findFreePort, HOST } from '../../helpers/ports.ts'
 
 it('nobody pauses for a validator that cannot install the deployed program', { timeout: 400_000 }, async () => {
   const cluster = await Cluster.create({ contract: 'echo.sh' })

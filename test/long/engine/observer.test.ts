@@ -1,8 +1,8 @@
 import { beforeAll, describe, expect, it } from 'vitest'
-import { adminRequest } from '../../../src/operator/admin-api/index.js'
-import { checkOneChain, inputsOf } from '../../helpers/chain.js'
-import { Cluster } from '../../helpers/cluster.js'
-import type { NodeProcess } from '../../helpers/node-process.js'
+import { adminRequest } from '../../../src/operator/admin-api/index.ts'
+import { checkOneChain, inputsOf } from '../../helpers/chain.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import type { NodeProcess } from '../../helpers/node-process.ts'
 
 const USERS = 4
 const INPUTS_EACH = 50

@@ -3,9 +3,9 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { BY_HAND, expectReported, startArchive, tamper, waitUntilIdle } from '../../helpers/archive.js'
-import type { NodeProcess } from '../../helpers/node-process.js'
-import '../../integration/storage/state/outside-changes.test.js'
+import { BY_HAND, expectReported, startArchive, tamper, waitUntilIdle } from '../../helpers/archive.ts'
+import type { NodeProcess } from '../../helpers/node-process.ts'
+import '../../integration/storage/state/outside-changes.test.ts'
 
 const conditionsOf = async (node: NodeProcess) => (await node.waitFor('its status', () => true)).conditions ?? []
 

@@ -1,10 +1,10 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { editConfig } from '../../helpers/node-dir.js'
-import { ProjectNetwork, succeed } from '../../helpers/project-network.js'
-import { waitUntil } from '../../helpers/wait.js'
-import { warningsOf } from '../../helpers/warnings.js'
+import { editConfig } from '../../helpers/node-dir.ts'
+import { ProjectNetwork, succeed } from '../../helpers/project-network.ts'
+import { waitUntil } from '../../helpers/wait.ts'
+import { warningsOf } from '../../helpers/warnings.ts'
 
 /** `onLedger` is done in the second execution after the order, and only an idle ledger can bring that. */
 const CONTRACT = `import { serve } from './hp-contract.mjs'

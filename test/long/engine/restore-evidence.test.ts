@@ -1,11 +1,11 @@
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { contractPaths } from '../../../src/config/index.js'
-import type { NodeStatus } from '../../../src/operator/admin-api/index.js'
-import { callCli, callJson } from '../../helpers/call-cli.js'
-import { Cluster } from '../../helpers/cluster.js'
-import { findFreePort } from '../../helpers/ports.js'
+import { contractPaths } from '../../../src/config/index.ts'
+import type { NodeStatus } from '../../../src/operator/admin-api/index.ts'
+import { callCli, callJson } from '../../helpers/call-cli.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import { findFreePort } from '../../helpers/ports.ts'
 
 const warns = ({ conditions = [] }: NodeStatus) => conditions.some(({ code }) => code === 'validator-equivocates')
 

@@ -1,8 +1,8 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { onCleanup } from '../../helpers/cleanup.js'
-import { ProjectNetwork } from '../../helpers/project-network.js'
+import { onCleanup } from '../../helpers/cleanup.ts'
+import { ProjectNetwork } from '../../helpers/project-network.ts'
 
 const CONTRACT = `import { serve } from './hp-contract.mjs'
 await new Promise((done) => setTimeout(done, 6000))

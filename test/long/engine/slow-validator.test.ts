@@ -1,9 +1,9 @@
 import { readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { adminRequest } from '../../../src/operator/admin-api/index.js'
-import { checkOneChain, inputsOf } from '../../helpers/chain.js'
-import { Cluster } from '../../helpers/cluster.js'
+import { adminRequest } from '../../../src/operator/admin-api/index.ts'
+import { checkOneChain, inputsOf } from '../../helpers/chain.ts'
+import { Cluster } from '../../helpers/cluster.ts'
 
 it('serves the users of a validator that ledgers leave out, each input once, and takes that validator back', async () => {
   const cluster = await Cluster.start({ contract: 'echo.sh' })

@@ -1,12 +1,12 @@
 import { appendFile, mkdir, open, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
-import { contractPaths } from '../../../src/config/index.js'
-import { checkOneChain } from '../../helpers/chain.js'
-import { runCli, runJson } from '../../helpers/cli.js'
-import { Cluster } from '../../helpers/cluster.js'
-import type { NodeProcess } from '../../helpers/node-process.js'
-import { Talker } from '../../helpers/talker.js'
+import { contractPaths } from '../../../src/config/index.ts'
+import { checkOneChain } from '../../helpers/chain.ts'
+import { runCli, runJson } from '../../helpers/cli.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import type { NodeProcess } from '../../helpers/node-process.ts'
+import { Talker } from '../../helpers/talker.ts'
 
 const config = { roundtime: 300 }
 const FILES = 12

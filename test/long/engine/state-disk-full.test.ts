@@ -8,11 +8,11 @@ import {
   StateError,
   type StateStore,
   syncState
-} from '../../../src/storage/state/index.js'
-import { StateStore as Store } from '../../../src/storage/state/store.js'
-import { needs } from '../../helpers/needs.js'
-import { serveTree } from '../../unit/storage/state/crash/serve-tree.js'
-import { log, makeBytes, Sandbox } from '../../unit/storage/state/helpers.js'
+} from '../../../src/storage/state/index.ts'
+import { StateStore as Store } from '../../../src/storage/state/store.ts'
+import { needs } from '../../helpers/needs.ts'
+import { serveTree } from '../../unit/storage/state/crash/serve-tree.ts'
+import { log, makeBytes, Sandbox } from '../../unit/storage/state/helpers.ts'
 
 const DISK_KIB = 64 * 1024
 /** As good as all of it. */

@@ -1,14 +1,14 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import * as pb from '../../../src/base/codec/pb/sync.js'
-import type { KeyPair } from '../../../src/base/crypto/index.js'
-import { copyState, diffWithPeer, serveState } from '../../../src/engine/replication/fetch/state-copy.js'
-import { askStateRoot, findRoots, STATE_SERVICE } from '../../../src/engine/replication/fetch/state-sources.js'
-import type { Network, RequestHandler } from '../../../src/network/index.js'
-import type { StateStore, SyncProgress } from '../../../src/storage/state/index.js'
-import { createKeyPairs, startNode, until } from '../../unit/network/helpers.js'
-import { listTree, log, makeBytes, Sandbox } from '../../unit/storage/state/helpers.js'
+import * as pb from '../../../src/base/codec/pb/sync.ts'
+import type { KeyPair } from '../../../src/base/crypto/index.ts'
+import { copyState, diffWithPeer, serveState } from '../../../src/engine/replication/fetch/state-copy.ts'
+import { askStateRoot, findRoots, STATE_SERVICE } from '../../../src/engine/replication/fetch/state-sources.ts'
+import type { Network, RequestHandler } from '../../../src/network/index.ts'
+import type { StateStore, SyncProgress } from '../../../src/storage/state/index.ts'
+import { createKeyPairs, startNode, until } from '../../unit/network/helpers.ts'
+import { listTree, log, makeBytes, Sandbox } from '../../unit/storage/state/helpers.ts'
 
 describe('copying a state over the network', { timeout: 90_000 }, () => {
   let boxes: Sandbox[]

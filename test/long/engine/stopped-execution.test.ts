@@ -1,8 +1,8 @@
 import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { ATTEMPTS_MAX } from '../../../src/storage/ledger/index.js'
-import { Cluster } from '../../helpers/cluster.js'
+import { ATTEMPTS_MAX } from '../../../src/storage/ledger/index.ts'
+import { Cluster } from '../../helpers/cluster.ts'
 
 const config = { sandbox: 'off', exectimeout: 120_000 }
 

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest'
-import { Coverage } from '../../fuzz/engine/coverage.js'
-import { execute, executeForMemory } from '../../fuzz/engine/execute.js'
-import { Fuzzer, type FuzzResult } from '../../fuzz/engine/fuzzer.js'
-import { minimise } from '../../fuzz/engine/minimise.js'
-import { mutateJson } from '../../fuzz/engine/mutate/json.js'
-import { mutateProtobuf } from '../../fuzz/engine/mutate/protobuf.js'
-import { claim, type Target, target } from '../../fuzz/engine/target.js'
-import { findSecret } from '../../fuzz/planted.js'
-import { Random } from '../../sim/random.js'
+import { Coverage } from '../../fuzz/engine/coverage.ts'
+import { execute, executeForMemory } from '../../fuzz/engine/execute.ts'
+import { Fuzzer, type FuzzResult } from '../../fuzz/engine/fuzzer.ts'
+import { minimise } from '../../fuzz/engine/minimise.ts'
+import { mutateJson } from '../../fuzz/engine/mutate/json.ts'
+import { mutateProtobuf } from '../../fuzz/engine/mutate/protobuf.ts'
+import { claim, type Target, target } from '../../fuzz/engine/target.ts'
+import { findSecret } from '../../fuzz/planted.ts'
+import { Random } from '../../sim/random.ts'
 
 const text = (value: string): Uint8Array => new Uint8Array(Buffer.from(value))
 

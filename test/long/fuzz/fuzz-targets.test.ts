@@ -1,2 +1,2 @@
 // CI gives each target a few hundred inputs. In this tier they get ten times as many.
-import '../../fuzz/fuzz.test.js'
+import '../../fuzz/fuzz.test.ts'

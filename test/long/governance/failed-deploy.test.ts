@@ -1,12 +1,12 @@
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { contractPaths } from '../../../src/config/index.js'
-import { adminRequest, type Deployment } from '../../../src/operator/admin-api/index.js'
-import { callCli, callJson } from '../../helpers/call-cli.js'
-import { checkOneChain } from '../../helpers/chain.js'
-import { Cluster } from '../../helpers/cluster.js'
-import { writeTree } from '../../helpers/trees.js'
+import { contractPaths } from '../../../src/config/index.ts'
+import { adminRequest, type Deployment } from '../../../src/operator/admin-api/index.ts'
+import { callCli, callJson } from '../../helpers/call-cli.ts'
+import { checkOneChain } from '../../helpers/chain.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import { writeTree } from '../../helpers/trees.ts'
 
 const WAIT = ['--wait', '200']
 

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest'
-import { adminRequest, type ConfigView } from '../../../src/operator/admin-api/index.js'
-import { checkOneChain } from '../../helpers/chain.js'
-import { type CliResult, runCli, runJson } from '../../helpers/cli.js'
-import { Cluster } from '../../helpers/cluster.js'
-import type { NodeProcess } from '../../helpers/node-process.js'
-import { Talker } from '../../helpers/talker.js'
-import { User } from '../../helpers/user.js'
+import { adminRequest, type ConfigView } from '../../../src/operator/admin-api/index.ts'
+import { checkOneChain } from '../../helpers/chain.ts'
+import { type CliResult, runCli, runJson } from '../../helpers/cli.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import type { NodeProcess } from '../../helpers/node-process.ts'
+import { Talker } from '../../helpers/talker.ts'
+import { User } from '../../helpers/user.ts'
 
 /** Seven nodes share few cores here, perhaps with others: what takes a minute may take some. */
 const PATIENCE_MS = 180_000

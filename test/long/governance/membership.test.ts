@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { checkOneChain } from '../../helpers/chain.js'
-import { Cluster } from '../../helpers/cluster.js'
-import { HOST } from '../../helpers/ports.js'
+import { checkOneChain } from '../../helpers/chain.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import { HOST } from '../../helpers/ports.ts'
 
 describe('nodes outside the UNL', () => {
   it('an observer follows, verifies, executes and serves users; its role is told', async () => {

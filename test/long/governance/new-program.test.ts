@@ -1,9 +1,9 @@
 import { readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { checkOneChain } from '../../helpers/chain.js'
-import { Cluster } from '../../helpers/cluster.js'
-import type { NodeProcess } from '../../helpers/node-process.js'
+import { checkOneChain } from '../../helpers/chain.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import type { NodeProcess } from '../../helpers/node-process.ts'
 
 /** Replaces the program by hand, as protocols/deploy.md allows. */
 async function upgrade({ dir }: NodeProcess): Promise<void> {

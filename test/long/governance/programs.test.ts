@@ -1,14 +1,14 @@
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { loadConfig } from '../../../src/config/index.js'
-import { ProgramStore } from '../../../src/governance/deploy/store.js'
-import { adminRequest } from '../../../src/operator/admin-api/index.js'
-import { callCli } from '../../helpers/call-cli.js'
-import { Cluster } from '../../helpers/cluster.js'
-import { HOST } from '../../helpers/ports.js'
-import { pnpmTree, type Tree, writeTree } from '../../helpers/trees.js'
-import { warningsOf } from '../../helpers/warnings.js'
+import { loadConfig } from '../../../src/config/index.ts'
+import { ProgramStore } from '../../../src/governance/deploy/store.ts'
+import { adminRequest } from '../../../src/operator/admin-api/index.ts'
+import { callCli } from '../../helpers/call-cli.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import { HOST } from '../../helpers/ports.ts'
+import { pnpmTree, type Tree, writeTree } from '../../helpers/trees.ts'
+import { warningsOf } from '../../helpers/warnings.ts'
 
 const cluster = await Cluster.start({ nodes: 1, contract: 'release.sh' })
 const { dir, ports } = cluster.node(0)

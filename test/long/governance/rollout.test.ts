@@ -1,12 +1,12 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import type { UnlView } from '../../../src/operator/admin-api/index.js'
-import { callCli, callJson } from '../../helpers/call-cli.js'
-import { checkOneChain } from '../../helpers/chain.js'
-import { Cluster } from '../../helpers/cluster.js'
-import { onFreePorts } from '../../helpers/node-dir.js'
-import { NodeProcess } from '../../helpers/node-process.js'
+import type { UnlView } from '../../../src/operator/admin-api/index.ts'
+import { callCli, callJson } from '../../helpers/call-cli.ts'
+import { checkOneChain } from '../../helpers/chain.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import { onFreePorts } from '../../helpers/node-dir.ts'
+import { NodeProcess } from '../../helpers/node-process.ts'
 
 const WAIT = ['--wait', '120']
 

@@ -1,8 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { expect, it } from 'vitest'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { askForInvitation } from '../../../src/network/protocols/invitation.js'
-import { startNode } from '../../unit/network/helpers.js'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import { askForInvitation } from '../../../src/network/protocols/invitation.ts'
+import { startNode } from '../../unit/network/helpers.ts'
 
 it('a new node that is near the relay waits for its introduction to a distant inviter', async () => {
   const genesis = Buffer.from('the genesis')

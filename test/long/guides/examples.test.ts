@@ -1,9 +1,9 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { checkOneChain } from '../../helpers/chain.js'
-import { Cluster } from '../../helpers/cluster.js'
-import { askForSignatures, expectSigned } from '../../helpers/multisig.js'
+import { checkOneChain } from '../../helpers/chain.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import { askForSignatures, expectSigned } from '../../helpers/multisig.ts'
 
 describe('the examples on a network', () => {
   it('echo-node answers', async () => {

@@ -1,13 +1,13 @@
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { readNodePid } from '../../../src/base/system/directory-lock.js'
-import { hasTool } from '../../../src/cli/project/tools.js'
-import { adminRequest } from '../../../src/operator/admin-api/index.js'
-import { needs } from '../../helpers/needs.js'
-import { PATIENCE_MS, waitUntil } from '../../helpers/wait.js'
-import { warningsOf } from '../../helpers/warnings.js'
-import { startReader } from '../../helpers/web-guide.js'
-import { filesWith, find } from '../../helpers/web-page.js'
+import { readNodePid } from '../../../src/base/system/directory-lock.ts'
+import { hasTool } from '../../../src/cli/project/tools.ts'
+import { adminRequest } from '../../../src/operator/admin-api/index.ts'
+import { needs } from '../../helpers/needs.ts'
+import { PATIENCE_MS, waitUntil } from '../../helpers/wait.ts'
+import { warningsOf } from '../../helpers/warnings.ts'
+import { startReader } from '../../helpers/web-guide.ts'
+import { filesWith, find } from '../../helpers/web-page.ts'
 
 const tools = await Promise.all(['curl', 'jq', 'python3', 'bwrap'].map(hasTool))
 const OPTIONS = { timeout: 900_000, ...needs('curl, jq, python3 and bubblewrap', !tools.includes(false)) }

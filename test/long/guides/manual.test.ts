@@ -1,10 +1,10 @@
 import { chmod, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { runCli } from '../../helpers/cli.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { readSample } from '../../helpers/samples.js'
-import { writeTree } from '../../helpers/trees.js'
+import { runCli } from '../../helpers/cli.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { readSample } from '../../helpers/samples.ts'
+import { writeTree } from '../../helpers/trees.ts'
 
 describe('the contracts of the manual, as printed', () => {
   it('the first contract counts messages, in a project', async () => {

@@ -1,12 +1,12 @@
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { callCli, callJson } from '../../helpers/call-cli.js'
-import { Cluster } from '../../helpers/cluster.js'
-import { Section } from '../../helpers/manual.js'
-import type { NodeProcess } from '../../helpers/node-process.js'
-import { Rehearsal } from '../../helpers/rehearsal.js'
-import { PATIENCE_MS } from '../../helpers/wait.js'
+import { callCli, callJson } from '../../helpers/call-cli.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import { Section } from '../../helpers/manual.ts'
+import type { NodeProcess } from '../../helpers/node-process.ts'
+import { Rehearsal } from '../../helpers/rehearsal.ts'
+import { PATIENCE_MS } from '../../helpers/wait.ts'
 
 // The network begins as `new` makes it: with one validator.
 const cluster = await Cluster.start({ nodes: 1, contract: 'obedient.sh' })

@@ -1,14 +1,14 @@
 import { readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import type { Absentee, DoctorReport } from '../../../src/operator/admin-api/index.js'
-import { callCli, callJson } from '../../helpers/call-cli.js'
-import { Cluster } from '../../helpers/cluster.js'
-import { Section } from '../../helpers/manual.js'
-import { editConfig } from '../../helpers/node-dir.js'
-import type { NodeProcess } from '../../helpers/node-process.js'
-import { findFreePort, HOST } from '../../helpers/ports.js'
-import { Rehearsal } from '../../helpers/rehearsal.js'
+import type { Absentee, DoctorReport } from '../../../src/operator/admin-api/index.ts'
+import { callCli, callJson } from '../../helpers/call-cli.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import { Section } from '../../helpers/manual.ts'
+import { editConfig } from '../../helpers/node-dir.ts'
+import type { NodeProcess } from '../../helpers/node-process.ts'
+import { findFreePort, HOST } from '../../helpers/ports.ts'
+import { Rehearsal } from '../../helpers/rehearsal.ts'
 
 const cluster = await Cluster.create({ contract: 'obedient.sh' })
 const net = new Rehearsal(cluster)

@@ -8,12 +8,12 @@ import { promisify } from 'node:util'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { createKeyPair } from '../../../dist/base/crypto/index.js'
 import { HotPocketClient } from '../../../dist/client/node.js'
-import { createTreasury } from '../../../scripts/wallet/treasury.js'
-import type { NodeStatus } from '../../../src/operator/admin-api/index.js'
-import { runCli } from '../../helpers/cli.js'
-import { Cluster, makeTempDir } from '../../helpers/cluster.js'
-import { succeed } from '../../helpers/project-network.js'
-import { readSample } from '../../helpers/samples.js'
+import { createTreasury } from '../../../scripts/wallet/treasury.ts'
+import type { NodeStatus } from '../../../src/operator/admin-api/index.ts'
+import { runCli } from '../../helpers/cli.ts'
+import { Cluster, makeTempDir } from '../../helpers/cluster.ts'
+import { succeed } from '../../helpers/project-network.ts'
+import { readSample } from '../../helpers/samples.ts'
 
 const SLOW = { timeout: 600_000 }
 

@@ -1,11 +1,11 @@
 import { writeFileSync } from 'node:fs'
 import type { Page } from 'playwright-core'
 import { describe, expect, it } from 'vitest'
-import { readNodePid } from '../../../src/base/system/directory-lock.js'
-import { openPage } from '../../helpers/browser.js'
-import { findFreePort } from '../../helpers/ports.js'
-import { PATIENCE_MS, waitUntil } from '../../helpers/wait.js'
-import { NETWORK_ID, OPTIONS, startReader } from '../../helpers/web-guide.js'
+import { readNodePid } from '../../../src/base/system/directory-lock.ts'
+import { openPage } from '../../helpers/browser.ts'
+import { findFreePort } from '../../helpers/ports.ts'
+import { PATIENCE_MS, waitUntil } from '../../helpers/wait.ts'
+import { NETWORK_ID, OPTIONS, startReader } from '../../helpers/web-guide.ts'
 import {
   addTasks,
   addValidators,
@@ -36,7 +36,7 @@ import {
   tryBackOffice,
   tryTasks,
   waitForServed
-} from '../../helpers/web-page.js'
+} from '../../helpers/web-page.ts'
 
 /** Cleo's device gives no key from a passkey, so she has a phrase. She then loses that, and gets a new link. */
 async function tryLostDevice(admin: Page, old: Page, fresh: Page): Promise<void> {

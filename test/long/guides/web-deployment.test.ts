@@ -1,11 +1,11 @@
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
 import type { Page } from 'playwright-core'
 import { expect, it } from 'vitest'
-import { adminRequest } from '../../../src/operator/admin-api/index.js'
-import { openPage } from '../../helpers/browser.js'
-import { startFront } from '../../helpers/front.js'
-import { waitUntil } from '../../helpers/wait.js'
-import { OPTIONS, type Reader, startReader } from '../../helpers/web-guide.js'
+import { adminRequest } from '../../../src/operator/admin-api/index.ts'
+import { openPage } from '../../helpers/browser.ts'
+import { startFront } from '../../helpers/front.ts'
+import { waitUntil } from '../../helpers/wait.ts'
+import { OPTIONS, type Reader, startReader } from '../../helpers/web-guide.ts'
 import {
   attach,
   bold,
@@ -28,7 +28,7 @@ import {
   TERMS,
   tryBackOffice,
   waitForServed
-} from '../../helpers/web-page.js'
+} from '../../helpers/web-page.ts'
 
 const DEPLOY = 'hp-p2p deploy ../node . --wait'
 

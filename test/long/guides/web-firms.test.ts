@@ -1,11 +1,11 @@
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
 import type { Page } from 'playwright-core'
 import { expect, it } from 'vitest'
-import { readNodePid } from '../../../src/base/system/directory-lock.js'
-import { openPage } from '../../helpers/browser.js'
-import { startFront } from '../../helpers/front.js'
-import { PATIENCE_MS } from '../../helpers/wait.js'
-import { OPTIONS, type Reader, startReader } from '../../helpers/web-guide.js'
+import { readNodePid } from '../../../src/base/system/directory-lock.ts'
+import { openPage } from '../../helpers/browser.ts'
+import { startFront } from '../../helpers/front.ts'
+import { PATIENCE_MS } from '../../helpers/wait.ts'
+import { OPTIONS, type Reader, startReader } from '../../helpers/web-guide.ts'
 import {
   addValidators,
   attach,
@@ -21,7 +21,7 @@ import {
   see,
   TERMS,
   waitForServed
-} from '../../helpers/web-page.js'
+} from '../../helpers/web-page.ts'
 
 const AWAY = 'Your own server is unavailable'
 const QUESTION = 'Which is your organization?'

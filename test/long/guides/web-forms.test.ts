@@ -6,14 +6,14 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Locator, Page } from 'playwright-core'
 import { afterEach, beforeAll, describe, expect, it } from 'vitest'
-import { readNodePid } from '../../../src/base/system/directory-lock.js'
-import { openPage } from '../../helpers/browser.js'
-import { onCleanup } from '../../helpers/cleanup.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { needs } from '../../helpers/needs.js'
-import { findFreePort } from '../../helpers/ports.js'
-import { PATIENCE_MS, waitUntil } from '../../helpers/wait.js'
-import { OPTIONS, startReader } from '../../helpers/web-guide.js'
+import { readNodePid } from '../../../src/base/system/directory-lock.ts'
+import { openPage } from '../../helpers/browser.ts'
+import { onCleanup } from '../../helpers/cleanup.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { needs } from '../../helpers/needs.ts'
+import { findFreePort } from '../../helpers/ports.ts'
+import { PATIENCE_MS, waitUntil } from '../../helpers/wait.ts'
+import { OPTIONS, startReader } from '../../helpers/web-guide.ts'
 import {
   addValidators,
   attach,
@@ -34,7 +34,7 @@ import {
   TERMS,
   takeLink,
   waitForServed
-} from '../../helpers/web-page.js'
+} from '../../helpers/web-page.ts'
 
 const WAIT = { timeout: 2 * PATIENCE_MS }
 const HAS_CADDY = spawnSync('caddy', ['version']).status === 0

@@ -1,12 +1,12 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { buildSync } from 'esbuild'
 import { expect, it } from 'vitest'
-import { PACKAGE_DIR } from '../../../src/base/util/package.js'
-import { fold } from '../../../src/sdk/node/lists/fold.js'
-import { openPage } from '../../helpers/browser.js'
-import { startFront } from '../../helpers/front.js'
-import { PATIENCE_MS } from '../../helpers/wait.js'
-import { OPTIONS, startReader } from '../../helpers/web-guide.js'
+import { PACKAGE_DIR } from '../../../src/base/util/package.ts'
+import { fold } from '../../../src/sdk/node/lists/fold.ts'
+import { openPage } from '../../helpers/browser.ts'
+import { startFront } from '../../helpers/front.ts'
+import { PATIENCE_MS } from '../../helpers/wait.ts'
+import { OPTIONS, startReader } from '../../helpers/web-guide.ts'
 import {
   button,
   click,
@@ -18,7 +18,7 @@ import {
   order,
   see,
   waitForServed
-} from '../../helpers/web-page.js'
+} from '../../helpers/web-page.ts'
 
 const CALLS = `import * as v from 'valibot'
 import { call } from './calls.js'

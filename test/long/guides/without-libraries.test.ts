@@ -1,11 +1,11 @@
 /** Saves the files of docs/without-libraries.md, and types its commands. */
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { runJson } from '../../helpers/cli.js'
-import { expectSigned } from '../../helpers/multisig.js'
-import { showsIn } from '../../helpers/shown-output.js'
-import { PATIENCE_MS, waitUntil } from '../../helpers/wait.js'
-import { startReader } from '../../helpers/web-guide.js'
+import { runJson } from '../../helpers/cli.ts'
+import { expectSigned } from '../../helpers/multisig.ts'
+import { showsIn } from '../../helpers/shown-output.ts'
+import { PATIENCE_MS, waitUntil } from '../../helpers/wait.ts'
+import { startReader } from '../../helpers/web-guide.ts'
 
 const PAGE = readFileSync(new URL('../../../docs/without-libraries.md', import.meta.url), 'utf8')
 const NODE = process.version.startsWith('v20') ? 'node --experimental-websocket --no-warnings' : 'node'

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
-import { waitUntil } from '../../helpers/wait.js'
-import { startReader } from '../../netns/reader.js'
-import { createInternet, describeLab } from '../../netns/setup.js'
+import { waitUntil } from '../../helpers/wait.ts'
+import { startReader } from '../../netns/reader.ts'
+import { createInternet, describeLab } from '../../netns/setup.ts'
 
 describeLab('a first node whose public address is on no interface', () => {
   it('says how to name that address, and gives it once a peer has confirmed it', async () => {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { startReader } from '../../netns/reader.js'
-import { createInternet, describeLab } from '../../netns/setup.js'
+import { startReader } from '../../netns/reader.ts'
+import { createInternet, describeLab } from '../../netns/setup.ts'
 
 describeLab('one `unl add` for nodes behind NATs', () => {
   it('founds four validators, although a fifth node never catches up', { timeout: 900_000 }, async () => {

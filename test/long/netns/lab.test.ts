@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import { listNamespaces, ownPrefix } from '../../../scripts/nat-lab/namespaces.js'
-import { Probe } from '../../../scripts/nat-lab/probe.js'
-import { waitUntil } from '../../helpers/wait.js'
-import { createInternet, describeLab, onCleanup } from '../../netns/setup.js'
+import { listNamespaces, ownPrefix } from '../../../scripts/nat-lab/namespaces.ts'
+import { Probe } from '../../../scripts/nat-lab/probe.ts'
+import { waitUntil } from '../../helpers/wait.ts'
+import { createInternet, describeLab, onCleanup } from '../../netns/setup.ts'
 
 async function openProbe(namespace: string): Promise<Probe> {
   const probe = await Probe.open(namespace)

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest'
-import { HotPocketClient } from '../../../src/client/node.js'
-import { expectGuideSigned, type GuideDocument, writeGuideMultisig } from '../../helpers/multisig.js'
-import { createNetwork, describeLab } from '../../netns/setup.js'
+import { HotPocketClient } from '../../../src/client/node.ts'
+import { expectGuideSigned, type GuideDocument, writeGuideMultisig } from '../../helpers/multisig.ts'
+import { createNetwork, describeLab } from '../../netns/setup.ts'
 
 describeLab("the guide's multisig behind NAT", () => {
   it('has all signatures, and a quorum of them once a validator is down', async () => {

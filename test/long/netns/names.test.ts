@@ -4,11 +4,11 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { createContractDir } from '../../../src/config/index.js'
-import { adminRequest } from '../../../src/operator/admin-api/index.js'
-import { MAIN } from '../../helpers/node-process.js'
-import { waitUntil } from '../../helpers/wait.js'
-import { describeLab, onCleanup } from '../../netns/setup.js'
+import { createContractDir } from '../../../src/config/index.ts'
+import { adminRequest } from '../../../src/operator/admin-api/index.ts'
+import { MAIN } from '../../helpers/node-process.ts'
+import { waitUntil } from '../../helpers/wait.ts'
+import { describeLab, onCleanup } from '../../netns/setup.ts'
 
 /** A network of its own, in which packets to 10.8.0.0/16 go out and nothing comes back, and name servers there. */
 const IN_SILENCE = `set -e

@@ -1,13 +1,13 @@
 import { expect, it, onTestFinished } from 'vitest'
-import { formatFigures, measureDirectness, measureLedgers, spreadOf } from '../../../scripts/nat-lab/figures.js'
-import type { LabNetwork, NodePlan } from '../../../scripts/nat-lab/network.js'
-import { findPortMappingObstacle } from '../../../scripts/nat-lab/system.js'
-import { type Talk, talkAtAll } from '../../../scripts/nat-lab/talk.js'
-import { HotPocketClient } from '../../../src/client/node.js'
-import { checkOneChain, inputsOf } from '../../helpers/chain.js'
-import { skipFor } from '../../helpers/needs.js'
-import { PATIENCE_MS } from '../../helpers/wait.js'
-import { createNetwork, describeLab } from '../../netns/setup.js'
+import { formatFigures, measureDirectness, measureLedgers, spreadOf } from '../../../scripts/nat-lab/figures.ts'
+import type { LabNetwork, NodePlan } from '../../../scripts/nat-lab/network.ts'
+import { findPortMappingObstacle } from '../../../scripts/nat-lab/system.ts'
+import { type Talk, talkAtAll } from '../../../scripts/nat-lab/talk.ts'
+import { HotPocketClient } from '../../../src/client/node.ts'
+import { checkOneChain, inputsOf } from '../../helpers/chain.ts'
+import { skipFor } from '../../helpers/needs.ts'
+import { PATIENCE_MS } from '../../helpers/wait.ts'
+import { createNetwork, describeLab } from '../../netns/setup.ts'
 
 const mapperObstacle = findPortMappingObstacle()
 

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest'
-import { formatFigures, measureDirectness, measureLedgers } from '../../../scripts/nat-lab/figures.js'
-import { talkAtAll } from '../../../scripts/nat-lab/talk.js'
-import type { NodeStatus } from '../../../src/operator/admin-api/index.js'
-import { checkOneChain } from '../../helpers/chain.js'
-import { warningsOf } from '../../helpers/warnings.js'
-import { createNetwork, describeLab } from '../../netns/setup.js'
+import { formatFigures, measureDirectness, measureLedgers } from '../../../scripts/nat-lab/figures.ts'
+import { talkAtAll } from '../../../scripts/nat-lab/talk.ts'
+import type { NodeStatus } from '../../../src/operator/admin-api/index.ts'
+import { checkOneChain } from '../../helpers/chain.ts'
+import { warningsOf } from '../../helpers/warnings.ts'
+import { createNetwork, describeLab } from '../../netns/setup.ts'
 
 const NAMES = ['one', 'two', 'three', 'four']
 

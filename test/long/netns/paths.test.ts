@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import { playTopology } from '../../../scripts/nat-lab/play.js'
-import type { Story } from '../../../scripts/nat-lab/story.js'
-import type { Machine } from '../../../scripts/nat-lab/topology.js'
-import { describeLab } from '../../netns/setup.js'
+import { playTopology } from '../../../scripts/nat-lab/play.ts'
+import type { Story } from '../../../scripts/nat-lab/story.ts'
+import type { Machine } from '../../../scripts/nat-lab/topology.ts'
+import { describeLab } from '../../netns/setup.ts'
 
 const V4 = { ip4: 'public', ip6: false } as const
 const OPEN = { isClosed: false, delayMs: 0 }

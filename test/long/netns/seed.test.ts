@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import { playTopology } from '../../../scripts/nat-lab/play.js'
-import type { Story } from '../../../scripts/nat-lab/story.js'
-import { drawTopology } from '../../../scripts/nat-lab/topology.js'
-import { describeLab } from '../../netns/setup.js'
+import { playTopology } from '../../../scripts/nat-lab/play.ts'
+import type { Story } from '../../../scripts/nat-lab/story.ts'
+import { drawTopology } from '../../../scripts/nat-lab/topology.ts'
+import { describeLab } from '../../netns/setup.ts'
 
 async function joinWithRevokedLine(story: Story): Promise<void> {
   const [line = ''] = /hpinvite1_\S+/.exec((await story.type('b', 'invite', 'b')).printed) ?? []

@@ -4,11 +4,11 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { FIRST_SEED } from '../../helpers/long.js'
-import { MAIN, NodeProcess } from '../../helpers/node-process.js'
-import { succeed } from '../../helpers/project-network.js'
-import { createInternet, describeLab, onCleanup } from '../../netns/setup.js'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { FIRST_SEED } from '../../helpers/long.ts'
+import { MAIN, NodeProcess } from '../../helpers/node-process.ts'
+import { succeed } from '../../helpers/project-network.ts'
+import { createInternet, describeLab, onCleanup } from '../../netns/setup.ts'
 
 const BYTES = 600_000
 const DIST = new URL('../../../dist', import.meta.url).pathname

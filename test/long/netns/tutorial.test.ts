@@ -1,8 +1,8 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { it } from 'vitest'
-import { startReader, stepsOf } from '../../netns/reader.js'
-import { createInternet, describeLab } from '../../netns/setup.js'
+import { startReader, stepsOf } from '../../netns/reader.ts'
+import { createInternet, describeLab } from '../../netns/setup.ts'
 
 const PAGE = readFileSync(new URL('../../../docs/tutorial.md', import.meta.url), 'utf8')
 const [, contract = ''] = /```js\n(.*?)```/s.exec(PAGE) ?? []

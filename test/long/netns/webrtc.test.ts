@@ -2,12 +2,12 @@
 import { cp, readFile, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { talkAtAll } from '../../../scripts/nat-lab/talk.js'
-import { PACKAGE_DIR } from '../../../src/base/util/package.js'
-import { checkOneChain, inputsOf } from '../../helpers/chain.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { run } from '../../helpers/pack.js'
-import { createNetwork, describeLab } from '../../netns/setup.js'
+import { talkAtAll } from '../../../scripts/nat-lab/talk.ts'
+import { PACKAGE_DIR } from '../../../src/base/util/package.ts'
+import { checkOneChain, inputsOf } from '../../helpers/chain.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { run } from '../../helpers/pack.ts'
+import { createNetwork, describeLab } from '../../netns/setup.ts'
 
 const VALIDATORS = ['ada', 'bob']
 const FIREWALL = `add table inet firewall

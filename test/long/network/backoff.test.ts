@@ -1,12 +1,12 @@
 import type { Connection } from '@libp2p/interface'
 import type { Datastore } from 'interface-datastore'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
-import type { PublicKey } from '../../../src/base/model/index.js'
-import { AddressBook } from '../../../src/network/addresses/address-book.js'
-import { toPeerId } from '../../../src/network/addresses/peer-id.js'
-import { Dialer } from '../../../src/network/dialing/dialer.js'
-import { DEFAULT_LIMITS } from '../../../src/network/index.js'
-import { createKeyPairs, createLog, fakeParts } from '../../unit/network/helpers.js'
+import type { PublicKey } from '../../../src/base/model/index.ts'
+import { AddressBook } from '../../../src/network/addresses/address-book.ts'
+import { toPeerId } from '../../../src/network/addresses/peer-id.ts'
+import { Dialer } from '../../../src/network/dialing/dialer.ts'
+import { DEFAULT_LIMITS } from '../../../src/network/index.ts'
+import { createKeyPairs, createLog, fakeParts } from '../../unit/network/helpers.ts'
 
 const [own, ...keys] = createKeyPairs(201).map(({ publicKey }) => publicKey) as [PublicKey, ...PublicKey[]]
 const addressOf = (key: PublicKey): string => `/ip4/10.0.0.1/tcp/${keys.indexOf(key) + 1}/ws`

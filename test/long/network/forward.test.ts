@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import { Cluster } from '../../helpers/cluster.js'
-import { editConfig } from '../../helpers/node-dir.js'
-import { HOST } from '../../helpers/ports.js'
-import { openSlowLink } from '../../helpers/slow-link.js'
+import { Cluster } from '../../helpers/cluster.ts'
+import { editConfig } from '../../helpers/node-dir.ts'
+import { HOST } from '../../helpers/ports.ts'
+import { openSlowLink } from '../../helpers/slow-link.ts'
 
 /** A forward is valid for 48 ledgers. */
 const PAST_EXPIRY = 60

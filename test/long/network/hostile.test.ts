@@ -2,12 +2,12 @@ import { randomBytes } from 'node:crypto'
 import { connect, type Socket } from 'node:net'
 import { describe, expect, it } from 'vitest'
 import { WebSocket } from 'ws'
-import { checkOneChain } from '../../helpers/chain.js'
-import { onCleanup } from '../../helpers/cleanup.js'
-import { Cluster } from '../../helpers/cluster.js'
-import { watchMemory } from '../../helpers/memory-watch.js'
-import { HOST } from '../../helpers/ports.js'
-import { PATIENCE_MS } from '../../helpers/wait.js'
+import { checkOneChain } from '../../helpers/chain.ts'
+import { onCleanup } from '../../helpers/cleanup.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import { watchMemory } from '../../helpers/memory-watch.ts'
+import { HOST } from '../../helpers/ports.ts'
+import { PATIENCE_MS } from '../../helpers/wait.ts'
 
 const MIB = 1024 * 1024
 /** What one node may need beyond its memory at rest while it is attacked. */

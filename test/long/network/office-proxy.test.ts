@@ -1,13 +1,13 @@
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
-import { adminRequest } from '../../../src/operator/admin-api/index.js'
-import { callCli } from '../../helpers/call-cli.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { editConfig } from '../../helpers/node-dir.js'
-import { MAIN } from '../../helpers/node-process.js'
-import { NAME, NEEDS_OFFICE, openOffice, PASSWORD, PROXY, SILENT, UNROUTED } from '../../helpers/office.js'
-import { waitUntil } from '../../helpers/wait.js'
+import { adminRequest } from '../../../src/operator/admin-api/index.ts'
+import { callCli } from '../../helpers/call-cli.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { editConfig } from '../../helpers/node-dir.ts'
+import { MAIN } from '../../helpers/node-process.ts'
+import { NAME, NEEDS_OFFICE, openOffice, PASSWORD, PROXY, SILENT, UNROUTED } from '../../helpers/office.ts'
+import { waitUntil } from '../../helpers/wait.ts'
 
 const HP = [process.execPath, MAIN]
 const PYTHON = {

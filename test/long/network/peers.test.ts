@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest'
-import type { DoctorReport, PeerRow, PingResult, StateView } from '../../../src/operator/admin-api/index.js'
-import { adminRequest } from '../../../src/operator/admin-api/index.js'
-import { callCli, callJson } from '../../helpers/call-cli.js'
-import { runCli, runJson } from '../../helpers/cli.js'
-import { Cluster } from '../../helpers/cluster.js'
-import type { NodeProcess } from '../../helpers/node-process.js'
-import { HOST } from '../../helpers/ports.js'
-import { openDeadPort } from '../../unit/network/helpers.js'
+import type { DoctorReport, PeerRow, PingResult, StateView } from '../../../src/operator/admin-api/index.ts'
+import { adminRequest } from '../../../src/operator/admin-api/index.ts'
+import { callCli, callJson } from '../../helpers/call-cli.ts'
+import { runCli, runJson } from '../../helpers/cli.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import type { NodeProcess } from '../../helpers/node-process.ts'
+import { HOST } from '../../helpers/ports.ts'
+import { openDeadPort } from '../../unit/network/helpers.ts'
 
 async function rowOf(node: NodeProcess, of: NodeProcess): Promise<PeerRow | undefined> {
   return (await node.peers()).find(({ publicKey }) => publicKey === of.publicKey)

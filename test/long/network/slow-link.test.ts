@@ -1,13 +1,13 @@
 import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { onCleanup } from '../../helpers/cleanup.js'
-import { Cluster, makeTempDir } from '../../helpers/cluster.js'
-import { joinBy } from '../../helpers/join.js'
-import { NEEDS_PYTHON } from '../../helpers/needs.js'
-import { MAIN, type NodeProcess } from '../../helpers/node-process.js'
-import { buildRelease, PREVIOUS_RELEASE } from '../../helpers/old-release.js'
-import { findFreePort, HOST } from '../../helpers/ports.js'
+import { onCleanup } from '../../helpers/cleanup.ts'
+import { Cluster, makeTempDir } from '../../helpers/cluster.ts'
+import { joinBy } from '../../helpers/join.ts'
+import { NEEDS_PYTHON } from '../../helpers/needs.ts'
+import { MAIN, type NodeProcess } from '../../helpers/node-process.ts'
+import { buildRelease, PREVIOUS_RELEASE } from '../../helpers/old-release.ts'
+import { findFreePort, HOST } from '../../helpers/ports.ts'
 
 const BYTES_PER_MS = 500
 const MISSED = 25

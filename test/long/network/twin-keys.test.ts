@@ -1,13 +1,13 @@
 import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { checkOneChain } from '../../helpers/chain.js'
-import { onCleanup } from '../../helpers/cleanup.js'
-import { Cluster } from '../../helpers/cluster.js'
-import { onFreePorts } from '../../helpers/node-dir.js'
-import type { NodeProcess } from '../../helpers/node-process.js'
-import { findFreePort } from '../../helpers/ports.js'
-import { warningsOf } from '../../helpers/warnings.js'
+import { checkOneChain } from '../../helpers/chain.ts'
+import { onCleanup } from '../../helpers/cleanup.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import { onFreePorts } from '../../helpers/node-dir.ts'
+import type { NodeProcess } from '../../helpers/node-process.ts'
+import { findFreePort } from '../../helpers/ports.ts'
+import { warningsOf } from '../../helpers/warnings.ts'
 
 const LEDGERS = 10
 

@@ -11,9 +11,9 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { generateIdentity, identityToRecipient } from 'age-encryption'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { TEMPLATES, type TemplateName } from '../../../src/cli/project/templates.js'
-import { HotPocketClient } from '../../../src/client/node.js'
-import { CONFIG_KEYS, type ConfigKey, variableOf } from '../../../src/config/index.js'
+import { TEMPLATES, type TemplateName } from '../../../src/cli/project/templates.ts'
+import { HotPocketClient } from '../../../src/client/node.ts'
+import { CONFIG_KEYS, type ConfigKey, variableOf } from '../../../src/config/index.ts'
 import {
   addWebhook,
   buildSite,
@@ -22,18 +22,18 @@ import {
   expectReadiness,
   type Site,
   useSite
-} from '../../helpers/accident-site.js'
-import { callCli } from '../../helpers/call-cli.js'
-import { Cluster, makeTempDir } from '../../helpers/cluster.js'
-import { NEEDS_PYTHON, needs, skipFor } from '../../helpers/needs.js'
-import { editConfig } from '../../helpers/node-dir.js'
-import { giveDisk } from '../../helpers/node-disk.js'
-import { needsLanguage } from '../../helpers/projects.js'
-import { describeRemote, installTool, S3Server } from '../../helpers/s3.js'
-import { findSandboxLack } from '../../helpers/sandbox-lack.js'
-import { canMountDisks, fillDisk } from '../../helpers/small-disk.js'
-import { NEEDS_CONDA } from '../../helpers/sqlite-builds.js'
-import { PATIENCE_MS, waitUntil } from '../../helpers/wait.js'
+} from '../../helpers/accident-site.ts'
+import { callCli } from '../../helpers/call-cli.ts'
+import { Cluster, makeTempDir } from '../../helpers/cluster.ts'
+import { NEEDS_PYTHON, needs, skipFor } from '../../helpers/needs.ts'
+import { editConfig } from '../../helpers/node-dir.ts'
+import { giveDisk } from '../../helpers/node-disk.ts'
+import { needsLanguage } from '../../helpers/projects.ts'
+import { describeRemote, installTool, S3Server } from '../../helpers/s3.ts'
+import { findSandboxLack } from '../../helpers/sandbox-lack.ts'
+import { canMountDisks, fillDisk } from '../../helpers/small-disk.ts'
+import { NEEDS_CONDA } from '../../helpers/sqlite-builds.ts'
+import { PATIENCE_MS, waitUntil } from '../../helpers/wait.ts'
 
 vi.setConfig({ testTimeout: 600_000 })
 

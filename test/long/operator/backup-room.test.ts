@@ -7,12 +7,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { generateIdentity, identityToRecipient } from 'age-encryption'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { readBackupStatus } from '../../../src/operator/backup/record.js'
-import { findFreePort } from '../../helpers/ports.js'
-import { BUILD, giveTo, NEEDS_USERS, STRANGER } from '../../helpers/shared-machine.js'
-import { fillDisk, mountSmallDisk, releaseDisk } from '../../helpers/small-disk.js'
-import { waitUntil } from '../../helpers/wait.js'
-import { finishCli } from '../../unit/cli/run-cli.js'
+import { readBackupStatus } from '../../../src/operator/backup/record.ts'
+import { findFreePort } from '../../helpers/ports.ts'
+import { BUILD, giveTo, NEEDS_USERS, STRANGER } from '../../helpers/shared-machine.ts'
+import { fillDisk, mountSmallDisk, releaseDisk } from '../../helpers/small-disk.ts'
+import { waitUntil } from '../../helpers/wait.ts'
+import { finishCli } from '../../unit/cli/run-cli.ts'
 
 const MB = 1024 * 1024
 const DISKS = { disk: 64, tmp: 4, small: 64 }

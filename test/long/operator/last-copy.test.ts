@@ -1,14 +1,14 @@
 import { ClassicLevel } from 'classic-level'
 import { expect, it } from 'vitest'
-import { contractPaths } from '../../../src/config/index.js'
-import { adminRequest } from '../../../src/operator/admin-api/index.js'
-import { callCli } from '../../helpers/call-cli.js'
-import { Cluster } from '../../helpers/cluster.js'
-import { Section } from '../../helpers/manual.js'
-import type { NodeProcess } from '../../helpers/node-process.js'
-import { Rehearsal } from '../../helpers/rehearsal.js'
-import { Talker } from '../../helpers/talker.js'
-import { warningsOf } from '../../helpers/warnings.js'
+import { contractPaths } from '../../../src/config/index.ts'
+import { adminRequest } from '../../../src/operator/admin-api/index.ts'
+import { callCli } from '../../helpers/call-cli.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import { Section } from '../../helpers/manual.ts'
+import type { NodeProcess } from '../../helpers/node-process.ts'
+import { Rehearsal } from '../../helpers/rehearsal.ts'
+import { Talker } from '../../helpers/talker.ts'
+import { warningsOf } from '../../helpers/warnings.ts'
 
 const cluster = await Cluster.start({ nodes: 1, contract: 'obedient.sh', config: { history: 'full', restrict: true } })
 const net = new Rehearsal(cluster)

@@ -7,11 +7,11 @@ import type {
   NodeStatus,
   PeerRow,
   VerifyResult
-} from '../../../src/operator/admin-api/index.js'
-import { callCli, callJson } from '../../helpers/call-cli.js'
-import { checkOneChain } from '../../helpers/chain.js'
-import { runCli, runJson } from '../../helpers/cli.js'
-import { Cluster, makeTempDir } from '../../helpers/cluster.js'
+} from '../../../src/operator/admin-api/index.ts'
+import { callCli, callJson } from '../../helpers/call-cli.ts'
+import { checkOneChain } from '../../helpers/chain.ts'
+import { runCli, runJson } from '../../helpers/cli.ts'
+import { Cluster, makeTempDir } from '../../helpers/cluster.ts'
 
 const NOT_REACHABLE = 3
 

@@ -1,10 +1,10 @@
 import { rename, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import type { DoctorReport } from '../../../src/operator/admin-api/index.js'
-import { callCli } from '../../helpers/call-cli.js'
-import { Cluster } from '../../helpers/cluster.js'
-import { warningsOf } from '../../helpers/warnings.js'
+import type { DoctorReport } from '../../../src/operator/admin-api/index.ts'
+import { callCli } from '../../helpers/call-cli.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import { warningsOf } from '../../helpers/warnings.ts'
 
 /** What `doctor` says about one thing. */
 async function examine(dir: string, name: string): Promise<DoctorReport['checks'][number] | undefined> {

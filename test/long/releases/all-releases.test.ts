@@ -1,3 +1,3 @@
 // CI runs these tests for the previous release. This tier takes the stored data of every release, and more load.
-import '../../process/releases.test.js'
-import '../../process/rolling-update.test.js'
+import '../../process/releases.test.ts'
+import '../../process/rolling-update.test.ts'

@@ -2,11 +2,11 @@ import { existsSync } from 'node:fs'
 import { cp, mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { PACKAGE_DIR } from '../../../src/base/util/package.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { pack, run } from '../../helpers/pack.js'
-import { findFreeRow } from '../../helpers/ports.js'
-import { readSurface } from '../../helpers/surface.js'
+import { PACKAGE_DIR } from '../../../src/base/util/package.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { pack, run } from '../../helpers/pack.ts'
+import { findFreeRow } from '../../helpers/ports.ts'
+import { readSurface } from '../../helpers/surface.ts'
 
 type Lock = { packages: Record<string, { version: string; inBundle?: boolean }> }
 

@@ -3,10 +3,10 @@
 import { cp, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { PACKAGE_DIR } from '../../../src/base/util/package.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { checkOut, hasCommit, installPackages, PREVIOUS_RELEASE } from '../../helpers/old-release.js'
-import { type Report, runOldTests } from '../../helpers/old-tests.js'
+import { PACKAGE_DIR } from '../../../src/base/util/package.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { checkOut, hasCommit, installPackages, PREVIOUS_RELEASE } from '../../helpers/old-release.ts'
+import { type Report, runOldTests } from '../../helpers/old-tests.ts'
 
 /** Patterns for the names of tests that today's library fails on purpose. CHANGELOG.md names these changes. */
 const CHANGED = [

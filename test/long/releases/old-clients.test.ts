@@ -3,11 +3,11 @@
 import { copyFile, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { PACKAGE_DIR } from '../../../src/base/util/package.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { MAIN } from '../../helpers/node-process.js'
-import { buildRelease, checkOut, hasCommit, PREVIOUS_RELEASE } from '../../helpers/old-release.js'
-import { runOldTests } from '../../helpers/old-tests.js'
+import { PACKAGE_DIR } from '../../../src/base/util/package.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { MAIN } from '../../helpers/node-process.ts'
+import { buildRelease, checkOut, hasCommit, PREVIOUS_RELEASE } from '../../helpers/old-release.ts'
+import { runOldTests } from '../../helpers/old-tests.ts'
 
 /** The files in which the library, the Python client and the command meet real nodes. */
 const FILES = ['signed-clients', 'never-back-in-time', 'events', 'files', 'moving-user', 'outcomes', 'scripted-user']

@@ -2,14 +2,14 @@
 import { copyFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { HotPocketClient } from '../../../src/client/node.js'
-import { findOriginalRoot } from '../../../src/config/index.js'
-import { ORIGINAL_PROGRAM } from '../../../src/consensus/approvals.js'
-import { adminPost, adminRequest } from '../../../src/operator/admin-api/index.js'
-import { callCli, callJson } from '../../helpers/call-cli.js'
-import { onCleanup } from '../../helpers/cleanup.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { startDevnet, unpackRelease } from '../../helpers/release.js'
+import { HotPocketClient } from '../../../src/client/node.ts'
+import { findOriginalRoot } from '../../../src/config/index.ts'
+import { ORIGINAL_PROGRAM } from '../../../src/consensus/approvals.ts'
+import { adminPost, adminRequest } from '../../../src/operator/admin-api/index.ts'
+import { callCli, callJson } from '../../helpers/call-cli.ts'
+import { onCleanup } from '../../helpers/cleanup.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { startDevnet, unpackRelease } from '../../helpers/release.ts'
 
 const WAIT = ['--wait', '200']
 const POLL = { timeout: 120_000, interval: 200 }

@@ -4,12 +4,12 @@ import { existsSync } from 'node:fs'
 import { cp } from 'node:fs/promises'
 import { dirname, join, relative } from 'node:path'
 import { beforeAll, expect, it } from 'vitest'
-import { PACKAGE_DIR } from '../../../src/base/util/package.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { checkOut, hasCommit, installPackages, PREVIOUS_RELEASE } from '../../helpers/old-release.js'
-import { runOldTests } from '../../helpers/old-tests.js'
-import { compilePythonLibrary, pathToPython } from '../../helpers/python.js'
-import { installBetterSqlite, NEEDS_CXX } from '../../helpers/sqlite-builds.js'
+import { PACKAGE_DIR } from '../../../src/base/util/package.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { checkOut, hasCommit, installPackages, PREVIOUS_RELEASE } from '../../helpers/old-release.ts'
+import { runOldTests } from '../../helpers/old-tests.ts'
+import { compilePythonLibrary, pathToPython } from '../../helpers/python.ts'
+import { installBetterSqlite, NEEDS_CXX } from '../../helpers/sqlite-builds.ts'
 
 const { name, commit } = PREVIOUS_RELEASE
 

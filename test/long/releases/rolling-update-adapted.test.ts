@@ -1,5 +1,5 @@
 import { it } from 'vitest'
-import { BANK, updateUnderLoad } from '../../helpers/update-under-load.js'
+import { BANK, updateUnderLoad } from '../../helpers/update-under-load.ts'
 
 /** Serves the bank's handler over HTTP. Each transfer also stores the time and random bytes. */
 const SERVER = `import json, os, sqlite3, time, types

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { it } from 'vitest'
-import { BANK, updateUnderLoad } from '../../helpers/update-under-load.js'
+import { BANK, updateUnderLoad } from '../../helpers/update-under-load.ts'
 
 it('an update under load keeps every transfer of ledger.db', { timeout: 900_000 }, () =>
   updateUnderLoad('/v1/request', (release) => ({

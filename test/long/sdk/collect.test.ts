@@ -1,2 +1,2 @@
 // CI runs only a few seeds.
-import '../../integration/sdk/collect.test.js'
+import '../../integration/sdk/collect.test.ts'

@@ -2,10 +2,10 @@ import { randomBytes } from 'node:crypto'
 import { copyFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { PACKAGE_DIR } from '../../../src/base/util/package.js'
-import { HotPocketClient } from '../../../src/client/node.js'
-import { READS_PER_USER } from '../../../src/users/index.js'
-import { Cluster } from '../../helpers/cluster.js'
+import { PACKAGE_DIR } from '../../../src/base/util/package.ts'
+import { HotPocketClient } from '../../../src/client/node.ts'
+import { READS_PER_USER } from '../../../src/users/index.ts'
+import { Cluster } from '../../helpers/cluster.ts'
 
 const SLOW = { timeoutMs: 200_000 }
 

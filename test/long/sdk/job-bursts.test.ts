@@ -1,7 +1,7 @@
 /** The end of an office's month, with many reminders due at once. Time is simulated, so the bounds are exact. */
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import type { Job, Ledger } from '../../../src/sdk/node/api.js'
-import { type Harm, JobNetwork, START } from '../../unit/engine/replication/jobs/job-network.js'
+import type { Job, Ledger } from '../../../src/sdk/node/api.ts'
+import { type Harm, JobNetwork, START } from '../../unit/engine/replication/jobs/job-network.ts'
 
 const BUDGET_MS = 2000
 /** The simulated node looks at a hanging job only four times a second. */

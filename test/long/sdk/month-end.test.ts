@@ -2,10 +2,10 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { JOBS_RUNNING } from '../../../src/base/model/jobs.js'
-import { HotPocketClient } from '../../../src/client/node.js'
-import { ProjectNetwork, succeed } from '../../helpers/project-network.js'
-import { waitUntil } from '../../helpers/wait.js'
+import { JOBS_RUNNING } from '../../../src/base/model/jobs.ts'
+import { HotPocketClient } from '../../../src/client/node.ts'
+import { ProjectNetwork, succeed } from '../../helpers/project-network.ts'
+import { waitUntil } from '../../helpers/wait.ts'
 
 /** A thousand reminders exceed `exectimeout`. */
 const CONTRACT = `import { serve } from './hp-contract.mjs'

@@ -1,5 +1,5 @@
 // CI runs these tests on two builds of SQLite. In this tier they take every build.
-import '../../libraries/sqlite-differential.test.js'
-import '../../libraries/sqlite-erasure.test.js'
-import '../../libraries/sqlite-requests.test.js'
-import '../../libraries/sqlite-shortcuts.test.js'
+import '../../libraries/sqlite-differential.test.ts'
+import '../../libraries/sqlite-erasure.test.ts'
+import '../../libraries/sqlite-requests.test.ts'
+import '../../libraries/sqlite-shortcuts.test.ts'

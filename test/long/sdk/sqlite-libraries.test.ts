@@ -1,13 +1,13 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { type CodeOptions, FAILED, startCodeContract } from '../../helpers/code-contract.js'
-import { NEEDS_LINUX, NEEDS_PYTHON } from '../../helpers/needs.js'
+import { type CodeOptions, FAILED, startCodeContract } from '../../helpers/code-contract.ts'
+import { NEEDS_LINUX, NEEDS_PYTHON } from '../../helpers/needs.ts'
 import {
   installNodeDatabaseLibraries,
   installPythonDatabaseLibraries,
   SQLITE_BUILDS
-} from '../../helpers/sqlite-builds.js'
+} from '../../helpers/sqlite-builds.ts'
 
 /** Each request with its answer. */
 type Ledger = [body: string, answer: unknown][]

@@ -6,11 +6,11 @@ import fs from 'node:fs'
 import { join } from 'node:path'
 import fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { installLibrarySuite } from '../../helpers/library-suite.js'
-import { IS_LONG } from '../../helpers/long.js'
-import { NEEDS_LINUX } from '../../helpers/needs.js'
-import { SQLITE_BUILDS } from '../../helpers/sqlite-builds.js'
-import { keyOf, makeDir, makeExecution, makeRunner, textOf } from '../../unit/contract/helpers.js'
+import { installLibrarySuite } from '../../helpers/library-suite.ts'
+import { IS_LONG } from '../../helpers/long.ts'
+import { NEEDS_LINUX } from '../../helpers/needs.ts'
+import { SQLITE_BUILDS } from '../../helpers/sqlite-builds.ts'
+import { keyOf, makeDir, makeExecution, makeRunner, textOf } from '../../unit/contract/helpers.ts'
 
 const programs = await installLibrarySuite()
 const SEEDS = Array.from({ length: Number(process.env.HP_SQLITE_SEEDS ?? 1) }, (_, index) => index + 1)

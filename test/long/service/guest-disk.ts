@@ -2,10 +2,10 @@
 import { type FileHandle, mkdtemp, open, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { cached } from '../../helpers/cached-folder.js'
-import { bootstrap } from '../../helpers/machines.js'
-import { run } from '../../helpers/pack.js'
-import { preparePackage } from './setup.js'
+import { cached } from '../../helpers/cached-folder.ts'
+import { bootstrap } from '../../helpers/machines.ts'
+import { run } from '../../helpers/pack.ts'
+import { preparePackage } from './setup.ts'
 
 const FIXTURES = fileURLToPath(new URL('../../fixtures/stock-kernel', import.meta.url))
 

@@ -2,8 +2,8 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
-import { needs } from '../../helpers/needs.js'
-import type { GuestDisk } from './guest-disk.js'
+import { needs } from '../../helpers/needs.ts'
+import type { GuestDisk } from './guest-disk.ts'
 
 const QEMU = 'qemu-system-x86_64'
 

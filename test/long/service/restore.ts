@@ -1,7 +1,7 @@
 /** Types the rows of docs/deployment.md that restore a service from its nightly backup. */
 import { readFileSync } from 'node:fs'
 import { expect } from 'vitest'
-import type { Machine } from '../../helpers/machines.js'
+import type { Machine } from '../../helpers/machines.ts'
 
 const PAGE = readFileSync(new URL('../../../docs/deployment.md', import.meta.url), 'utf8')
 

@@ -3,11 +3,11 @@
 import { mkdir, mkdtemp, readFile, realpath, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll } from 'vitest'
-import { findInPath } from '../../../src/base/util/executable.js'
-import type { NodeStatus } from '../../../src/operator/admin-api/index.js'
-import { type Machine, Machines } from '../../helpers/machines.js'
-import { pack, run } from '../../helpers/pack.js'
-import { waitUntil } from '../../helpers/wait.js'
+import { findInPath } from '../../../src/base/util/executable.ts'
+import type { NodeStatus } from '../../../src/operator/admin-api/index.ts'
+import { type Machine, Machines } from '../../helpers/machines.ts'
+import { pack, run } from '../../helpers/pack.ts'
+import { waitUntil } from '../../helpers/wait.ts'
 
 export const SETUP_MS = 1_800_000
 const AUTHORITY = '/var/lib/caddy/.local/share/caddy/pki/authorities/local/root.crt'

@@ -3,10 +3,10 @@
  * can neither choose the version of control groups nor lose power. Each test goes on where the one before it has ended.
  */
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest'
-import { failAfterFailure } from '../containers/lab.js'
-import { Guest, NEEDS_GUEST } from './guest.js'
-import { makeGuestDisk } from './guest-disk.js'
-import { SETUP_MS } from './setup.js'
+import { failAfterFailure } from '../containers/lab.ts'
+import { Guest, NEEDS_GUEST } from './guest.ts'
+import { makeGuestDisk } from './guest-disk.ts'
+import { SETUP_MS } from './setup.ts'
 
 const MIB = 2 ** 20
 const DIR = '/var/lib/hp-p2p/node'

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
-import { importBundled } from '../../sim/bundle.js'
+import { importBundled } from '../../sim/bundle.ts'
 
 const { CORE, hunt, loadMutant, MUTANTS, simulate } =
-  await importBundled<typeof import('../../sim/index.js')>('test/sim/index.ts')
+  await importBundled<typeof import('../../sim/index.ts')>('test/sim/index.ts')
 
 /** The core's invariants stop these mutants before the simulator's checks see any harm. */
 const STOPPED_BY_INVARIANTS = [

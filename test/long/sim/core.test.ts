@@ -1,2 +1,2 @@
 // CI runs a third of these seeds.
-import '../../sim/sim.test.js'
+import '../../sim/sim.test.ts'

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
-import { importBundled } from '../../sim/bundle.js'
+import { importBundled } from '../../sim/bundle.ts'
 
 const { huntWhole, WHOLE_MUTANTS } =
-  await importBundled<typeof import('../../sim/whole/index.js')>('test/sim/whole/index.ts')
+  await importBundled<typeof import('../../sim/whole/index.ts')>('test/sim/whole/index.ts')
 
 const mutantOf = (start: string) => WHOLE_MUTANTS.find(({ name }) => name.startsWith(`load: ${start}`))!
 const COLLAPSE = mutantOf('ledgers take all that waits')

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
-import { importBundled } from '../../sim/bundle.js'
-import type { WholeMark } from '../../sim/whole/marks.js'
-import type { WholeProfile } from '../../sim/whole/profile.js'
+import { importBundled } from '../../sim/bundle.ts'
+import type { WholeMark } from '../../sim/whole/marks.ts'
+import type { WholeProfile } from '../../sim/whole/profile.ts'
 
 const { loadProgram, simulateWhole, WHOLE_MUTANTS } =
-  await importBundled<typeof import('../../sim/whole/index.js')>('test/sim/whole/index.ts')
+  await importBundled<typeof import('../../sim/whole/index.ts')>('test/sim/whole/index.ts')
 
 const mutantOf = (start: string) => WHOLE_MUTANTS.find(({ name }) => name.startsWith(`load: ${start}`))!
 const COLLAPSE = mutantOf('ledgers take all that waits')

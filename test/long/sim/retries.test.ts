@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest'
-import { importBundled } from '../../sim/bundle.js'
-import type { WholeMark } from '../../sim/whole/marks.js'
-import type { WholeProfile } from '../../sim/whole/profile.js'
-import { BAD_BATCHES, LONG_BATCHES, RESTARTING, SLANDERING } from '../../sim/whole/retry-mutants.js'
+import { importBundled } from '../../sim/bundle.ts'
+import type { WholeMark } from '../../sim/whole/marks.ts'
+import type { WholeProfile } from '../../sim/whole/profile.ts'
+import { BAD_BATCHES, LONG_BATCHES, RESTARTING, SLANDERING } from '../../sim/whole/retry-mutants.ts'
 
 const { loadProgram, simulateWhole, WHOLE_SEEDS_MAX } =
-  await importBundled<typeof import('../../sim/whole/index.js')>('test/sim/whole/index.ts')
+  await importBundled<typeof import('../../sim/whole/index.ts')>('test/sim/whole/index.ts')
 
 const RUNS: [string, Partial<WholeProfile>, WholeMark[]][] = [
   [

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
-import { importBundled } from '../../sim/bundle.js'
+import { importBundled } from '../../sim/bundle.ts'
 
 const { huntWhole, loadProgram, simulateWhole, WHOLE_MUTANTS, WHOLE_SEEDS_MAX } =
-  await importBundled<typeof import('../../sim/whole/index.js')>('test/sim/whole/index.ts')
+  await importBundled<typeof import('../../sim/whole/index.ts')>('test/sim/whole/index.ts')
 
 describe('whole nodes with bad requests', { timeout: 600_000 }, () => {
   // The others run with npm run sim mutants.

@@ -1,2 +1,2 @@
 // CI leaves out the longest search and the largest standoff.
-import '../../sim/search/search.test.js'
+import '../../sim/search/search.test.ts'

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
-import { importBundled } from '../../sim/bundle.js'
-import type { WholeMutant } from '../../sim/whole/mutant-profiles.js'
+import { importBundled } from '../../sim/bundle.ts'
+import type { WholeMutant } from '../../sim/whole/mutant-profiles.ts'
 
 const { huntWhole, loadProgram, shrinkWhole, simulateWhole, WHOLE_MUTANTS, WHOLE_SEEDS_MAX } =
-  await importBundled<typeof import('../../sim/whole/index.js')>('test/sim/whole/index.ts')
+  await importBundled<typeof import('../../sim/whole/index.ts')>('test/sim/whole/index.ts')
 
 describe('whole nodes on simulated machines', () => {
   test('a failing run is cut down to one that fails in the same way with less', { timeout: 600_000 }, async () => {

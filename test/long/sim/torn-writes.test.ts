@@ -1,2 +1,2 @@
 // CI leaves out the longest course and most seeds.
-import '../../sim/scenes/torn-writes.test.js'
+import '../../sim/scenes/torn-writes.test.ts'

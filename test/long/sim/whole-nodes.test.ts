@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest'
-import { WIRE } from '../../../src/base/model/wire.js'
-import { importBundled } from '../../sim/bundle.js'
-import type { WholeMark } from '../../sim/whole/marks.js'
-import { QUIET } from '../../sim/whole/mutant-profiles.js'
+import { WIRE } from '../../../src/base/model/wire.ts'
+import { importBundled } from '../../sim/bundle.ts'
+import type { WholeMark } from '../../sim/whole/marks.ts'
+import { QUIET } from '../../sim/whole/mutant-profiles.ts'
 
 const { loadProgram, simulateWhole, WHOLE_SEEDS_MAX } =
-  await importBundled<typeof import('../../sim/whole/index.js')>('test/sim/whole/index.ts')
+  await importBundled<typeof import('../../sim/whole/index.ts')>('test/sim/whole/index.ts')
 
 const PIECES = 4
 const PIECE_SEEDS = 8

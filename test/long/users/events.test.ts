@@ -1,13 +1,13 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { HotPocketClient, type SubscribeOptions } from '../../../src/client/node.js'
-import { adminRequest } from '../../../src/operator/admin-api/index.js'
-import { callCli } from '../../helpers/call-cli.js'
-import { runCli } from '../../helpers/cli.js'
-import { Cluster, makeTempDir } from '../../helpers/cluster.js'
-import { readSample } from '../../helpers/samples.js'
-import { waitUntil } from '../../helpers/wait.js'
+import { HotPocketClient, type SubscribeOptions } from '../../../src/client/node.ts'
+import { adminRequest } from '../../../src/operator/admin-api/index.ts'
+import { callCli } from '../../helpers/call-cli.ts'
+import { runCli } from '../../helpers/cli.ts'
+import { Cluster, makeTempDir } from '../../helpers/cluster.ts'
+import { readSample } from '../../helpers/samples.ts'
+import { waitUntil } from '../../helpers/wait.ts'
 
 const cluster = await Cluster.start({
   nodes: 1,

@@ -1,12 +1,12 @@
 import { readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { callCli } from '../../helpers/call-cli.js'
-import { runCli } from '../../helpers/cli.js'
-import { Cluster } from '../../helpers/cluster.js'
-import { HotPocket, HotPocketUser } from '../../helpers/hotpocket-user.js'
-import { editConfig } from '../../helpers/node-dir.js'
-import { findFreePort, HOST } from '../../helpers/ports.js'
+import { callCli } from '../../helpers/call-cli.ts'
+import { runCli } from '../../helpers/cli.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import { HotPocket, HotPocketUser } from '../../helpers/hotpocket-user.ts'
+import { editConfig } from '../../helpers/node-dir.ts'
+import { findFreePort, HOST } from '../../helpers/ports.ts'
 
 const OBSERVER = 4
 const cluster = await Cluster.create({

@@ -1,14 +1,14 @@
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { encodeRequestBatch } from '../../../src/base/codec/request-batch.js'
-import { createKeyPair, Signer, toHex } from '../../../src/base/crypto/index.js'
-import { verifyReceipt } from '../../../src/client/index.js'
-import { callCli } from '../../helpers/call-cli.js'
-import { Cluster } from '../../helpers/cluster.js'
-import { joinBy } from '../../helpers/join.js'
-import type { NodeProcess } from '../../helpers/node-process.js'
-import { waitUntil } from '../../helpers/wait.js'
+import { encodeRequestBatch } from '../../../src/base/codec/request-batch.ts'
+import { createKeyPair, Signer, toHex } from '../../../src/base/crypto/index.ts'
+import { verifyReceipt } from '../../../src/client/index.ts'
+import { callCli } from '../../helpers/call-cli.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import { joinBy } from '../../helpers/join.ts'
+import type { NodeProcess } from '../../helpers/node-process.ts'
+import { waitUntil } from '../../helpers/wait.ts'
 
 const call = (node: NodeProcess, path: string, init?: RequestInit) =>
   fetch(node.userUrl.replace('ws', 'http') + path, init)

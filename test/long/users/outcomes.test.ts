@@ -6,11 +6,11 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { expect, it, onTestFinished } from 'vitest'
-import { type ClientOptions, HotPocketClient } from '../../../src/client/node.js'
-import { runCli } from '../../helpers/cli.js'
-import { startCounters } from '../../helpers/counter-cluster.js'
-import { NEEDS_PYTHON } from '../../helpers/needs.js'
-import { MAIN } from '../../helpers/node-process.js'
+import { type ClientOptions, HotPocketClient } from '../../../src/client/node.ts'
+import { runCli } from '../../helpers/cli.ts'
+import { startCounters } from '../../helpers/counter-cluster.ts'
+import { NEEDS_PYTHON } from '../../helpers/needs.ts'
+import { MAIN } from '../../helpers/node-process.ts'
 
 const SLOW = { timeoutMs: 200_000 }
 const fileOf = (path: string) => new URL(path, import.meta.url).pathname

@@ -2,8 +2,8 @@ import { randomUUID } from 'node:crypto'
 import { copyFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { HotPocketClient } from '../../../src/client/node.js'
-import { Cluster } from '../../helpers/cluster.js'
+import { HotPocketClient } from '../../../src/client/node.ts'
+import { Cluster } from '../../helpers/cluster.ts'
 
 // The requests sleep, so they overload a quick machine as much as a slow one. Their budget is too long to miss.
 const config = { binary: 'node', binargs: ['bin/contract.mjs'], binsettings: ['budget=29000', 'resident=true'] }

@@ -1,10 +1,10 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { readUsage } from '../../../src/contract/process/process-tree.js'
-import { callCli } from '../../helpers/call-cli.js'
-import { Cluster } from '../../helpers/cluster.js'
-import type { User } from '../../helpers/user.js'
+import { readUsage } from '../../../src/contract/process/process-tree.ts'
+import { callCli } from '../../helpers/call-cli.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import type { User } from '../../helpers/user.ts'
 
 /** No limit is reached, and idle ledgers come only just after a start, so the tests alone decide what happens when. */
 const LONG_MS = 600_000

@@ -1,13 +1,13 @@
 import { randomBytes } from 'node:crypto'
 import { expect, it } from 'vitest'
-import { encodeRequestBatch } from '../../../src/base/codec/index.js'
-import { createKeyPair, Signer } from '../../../src/base/crypto/index.js'
-import { callCli, callJson } from '../../helpers/call-cli.js'
-import { runCli } from '../../helpers/cli.js'
-import { Cluster } from '../../helpers/cluster.js'
-import { joinBy } from '../../helpers/join.js'
-import type { NodeProcess } from '../../helpers/node-process.js'
-import { waitUntil } from '../../helpers/wait.js'
+import { encodeRequestBatch } from '../../../src/base/codec/index.ts'
+import { createKeyPair, Signer } from '../../../src/base/crypto/index.ts'
+import { callCli, callJson } from '../../helpers/call-cli.ts'
+import { runCli } from '../../helpers/cli.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import { joinBy } from '../../helpers/join.ts'
+import type { NodeProcess } from '../../helpers/node-process.ts'
+import { waitUntil } from '../../helpers/wait.ts'
 
 const signer = new Signer(createKeyPair())
 

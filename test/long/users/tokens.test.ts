@@ -4,12 +4,12 @@ import { randomBytes, randomUUID } from 'node:crypto'
 import { cpSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { PACKAGE_DIR } from '../../../src/base/util/package.js'
-import { verifyReceipt } from '../../../src/client/index.js'
-import type { IssuedIntegration } from '../../../src/operator/admin-api/integrations.js'
-import { callCli, callJson } from '../../helpers/call-cli.js'
-import { Cluster } from '../../helpers/cluster.js'
-import { waitUntil } from '../../helpers/wait.js'
+import { PACKAGE_DIR } from '../../../src/base/util/package.ts'
+import { verifyReceipt } from '../../../src/client/index.ts'
+import type { IssuedIntegration } from '../../../src/operator/admin-api/integrations.ts'
+import { callCli, callJson } from '../../helpers/call-cli.ts'
+import { Cluster } from '../../helpers/cluster.ts'
+import { waitUntil } from '../../helpers/wait.ts'
 
 it('a token serves a signed-only network across a kill and a restore, and stays out of all files', async () => {
   const config = { reads: 'on', unsignedinputs: 'off', loglevel: 'debug' }

@@ -5,8 +5,8 @@
  * - A further vote, or an earlier release, only helps the attacker.
  */
 
-import { type Bond, has, type Ledgers, type Rules } from './rules.js'
-import { isComplete, nameOf, type Scene, type Turn, turnsOf, type Voter } from './voter.js'
+import { type Bond, has, type Ledgers, type Rules } from './rules.ts'
+import { isComplete, nameOf, type Scene, type Turn, turnsOf, type Voter } from './voter.ts'
 
 /**
  * The whole network within one step. It holds no number of a round, so finitely many states cover any number of

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import { importBundled } from '../bundle.js'
+import { importBundled } from '../bundle.ts'
 
-const { BROKEN, explore, rulesFor } = await importBundled<typeof import('./index.js')>('test/sim/model/index.ts')
+const { BROKEN, explore, rulesFor } = await importBundled<typeof import('./index.ts')>('test/sim/model/index.ts')
 
 const LEDGERS = 3
 

@@ -1,4 +1,4 @@
-import { quorumOf, safeFaults } from '../../../src/consensus/quorum.js'
+import { quorumOf, safeFaults } from '../../../src/consensus/quorum.ts'
 
 /** A set of ledgers, one bit each. */
 export type Ledgers = number

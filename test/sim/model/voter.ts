@@ -1,4 +1,4 @@
-import { type Bond, has, type Ledgers, type Rules } from './rules.js'
+import { type Bond, has, type Ledgers, type Rules } from './rules.ts'
 
 /** An honest validator between two steps. */
 export interface Voter {

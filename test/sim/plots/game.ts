@@ -1,7 +1,7 @@
-import { DELAY_MS, type Member, VirtualNet } from '../scenes/virtual-net.js'
-import type { Plot } from './plot.js'
-import { Plotter } from './plotter.js'
-import { Story } from './story.js'
+import { DELAY_MS, type Member, VirtualNet } from '../scenes/virtual-net.ts'
+import type { Plot } from './plot.ts'
+import { Plotter } from './plotter.ts'
+import { Story } from './story.ts'
 
 /**
  * - `stop`: one ledger stays open although the network is timely.

@@ -1,9 +1,9 @@
 import { join, relative } from 'node:path'
 import type { Plugin } from 'esbuild'
-import { importBundled, ROOT } from '../bundle.js'
-import { applyReplacements, type Replacement } from '../replacements.js'
+import { importBundled, ROOT } from '../bundle.ts'
+import { applyReplacements, type Replacement } from '../replacements.ts'
 
-export type Plotter = typeof import('./search.js')
+export type Plotter = typeof import('./search.ts')
 
 const SOURCES = join(ROOT, 'src')
 const TIME = join(ROOT, 'test/sim/plots/time.ts')
@@ -21,12 +21,12 @@ export function loadPlotter(replacements: readonly Replacement[] = [], sources =
   const plugin: Plugin = {
     name: 'plots',
     setup({ onResolve, onLoad }) {
-      onResolve({ filter: /^\.\/time\.js$/ }, ({ importer }) => (importer.includes('scenes') ? { path: TIME } : null))
-      onResolve({ filter: /^\.\/keys\.js$/ }, ({ importer }) =>
+      onResolve({ filter: /^\.\/time\.ts$/ }, ({ importer }) => (importer.includes('scenes') ? { path: TIME } : null))
+      onResolve({ filter: /^\.\/keys\.ts$/ }, ({ importer }) =>
         importer.endsWith('base/crypto/index.ts') ? { path: 'keys', namespace: 'quick' } : null
       )
       onResolve({ filter: /^(\.\.\/)+src\// }, ({ path }) => ({
-        path: join(sources, path.replace(/^(\.\.\/)+src\/(.*)\.js$/, '$2.ts'))
+        path: join(sources, path.replace(/^(\.\.\/)+src\/(.*)$/, '$2'))
       }))
       onLoad({ filter: /^keys$/, namespace: 'quick' }, () => ({ contents: QUICK_KEYS, resolveDir: ROOT }))
       onLoad({ filter: /\/src\// }, ({ path }) => {

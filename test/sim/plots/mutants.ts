@@ -1,10 +1,10 @@
-import { seedsToTry } from '../killers.js'
-import type { Replacement } from '../replacements.js'
-import { HEARINGS_OF_RELEASE_3 } from '../scenes/approval-mutants.js'
-import { HINTS_OF_RELEASE_3, QUOTA_OF_RELEASE_3 } from '../scenes/hint-mutants.js'
-import { loadPlotter } from './load.js'
-import type { Played, PlotSearch } from './search.js'
-import { WINNERS } from './winners.js'
+import { seedsToTry } from '../killers.ts'
+import type { Replacement } from '../replacements.ts'
+import { HEARINGS_OF_RELEASE_3 } from '../scenes/approval-mutants.ts'
+import { HINTS_OF_RELEASE_3, QUOTA_OF_RELEASE_3 } from '../scenes/hint-mutants.ts'
+import { loadPlotter } from './load.ts'
+import type { Played, PlotSearch } from './search.ts'
+import { WINNERS } from './winners.ts'
 
 /** A node without one of the rules that keep a liar from stopping it. The search must beat it, without being told how. */
 export interface PlotMutant {

@@ -1,4 +1,4 @@
-import type { Random } from '../random.js'
+import type { Random } from '../random.ts'
 
 /** The events of a round on which the liar can act. 'begun' is, in round 0, when all others have proposed. */
 const CUES = ['begun', 'candidate', 'first prevote', 'last prevote', 'first precommit'] as const

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import { loadPlotter } from './load.js'
-import { PLOT_MUTANTS } from './mutants.js'
-import { WINNERS } from './winners.js'
+import { loadPlotter } from './load.ts'
+import { PLOT_MUTANTS } from './mutants.ts'
+import { WINNERS } from './winners.ts'
 
 const { play, searchPlot } = await loadPlotter()
 

@@ -1,9 +1,9 @@
-import type { Signed } from '../../../src/base/codec/index.js'
-import type { ConfigApproval, Hash, Proposal, PublicKey } from '../../../src/base/model/index.js'
-import type { OwnProposal } from '../../../src/engine/replication/driver/proposal-pool.js'
-import { Liar } from '../scenes/liar.js'
-import type { Described, Member, VirtualNet } from '../scenes/virtual-net.js'
-import type { Cue, Draft, Phase, Plot, Rule } from './plot.js'
+import type { Signed } from '../../../src/base/codec/index.ts'
+import type { ConfigApproval, Hash, Proposal, PublicKey } from '../../../src/base/model/index.ts'
+import type { OwnProposal } from '../../../src/engine/replication/driver/proposal-pool.ts'
+import { Liar } from '../scenes/liar.ts'
+import type { Described, Member, VirtualNet } from '../scenes/virtual-net.ts'
+import type { Cue, Draft, Phase, Plot, Rule } from './plot.ts'
 
 const UNKNOWN = 'ee'.repeat(32)
 

@@ -1,8 +1,8 @@
-import { Random } from '../random.js'
-import { type Aim, type Outcome, play, type Stage } from './game.js'
-import { type Phase, type Plot, Plots, type PreludeShape } from './plot.js'
+import { Random } from '../random.ts'
+import { type Aim, type Outcome, play, type Stage } from './game.ts'
+import { type Phase, type Plot, Plots, type PreludeShape } from './plot.ts'
 
-export { AIMS, play } from './game.js'
+export { AIMS, play } from './game.ts'
 
 export interface PlotSearch extends Stage {
   seed: number

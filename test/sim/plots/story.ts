@@ -1,6 +1,6 @@
-import { proposalHashOf } from '../../../src/base/codec/index.js'
-import type { Hash } from '../../../src/base/model/index.js'
-import type { Described, Member, VirtualNet } from '../scenes/virtual-net.js'
+import { proposalHashOf } from '../../../src/base/codec/index.ts'
+import type { Hash } from '../../../src/base/model/index.ts'
+import type { Described, Member, VirtualNet } from '../scenes/virtual-net.ts'
 
 /** Tells a game in words. Honest validators are H0, H1 ..., the liar is Z, ledgers are L1, L2 ..., and proposals P1, P2 ... */
 export class Story {

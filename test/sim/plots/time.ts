@@ -1,6 +1,6 @@
 /** Virtual time without vitest. `load.ts` puts it in the place of the scenes' time.ts, and of the global timers and clocks. */
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { Clock } from '../clock.js'
+import { Clock } from '../clock.ts'
 
 interface Timer {
   run: (() => void) | null

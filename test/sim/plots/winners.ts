@@ -1,4 +1,4 @@
-import type { Plot, Rule } from './plot.js'
+import type { Plot, Rule } from './plot.ts'
 
 const [ALL, REST] = [0b111, 0b110]
 const rule = (

@@ -1,5 +1,5 @@
-import type { Replacement } from '../replacements.js'
-import type { UnitMutant } from '../unit-mutants.js'
+import type { Replacement } from '../replacements.ts'
+import type { UnitMutant } from '../unit-mutants.ts'
 
 const APPROVALS = 'consensus/approvals.ts'
 const BOOK = 'engine/replication/driver/approval-book.ts'

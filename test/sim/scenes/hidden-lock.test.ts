@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { quorumOf } from '../../../src/consensus/quorum.js'
-import { type Described, type Member, VirtualNet } from './virtual-net.js'
+import { quorumOf } from '../../../src/consensus/quorum.ts'
+import { type Described, type Member, VirtualNet } from './virtual-net.ts'
 
 /**
  * The liar completes each quorum of prevotes for one group of validators alone. Two groups then lock on different

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import type { ProposalMessage } from '../../../src/base/codec/index.js'
-import type { Hash } from '../../../src/base/model/index.js'
-import type { OwnProposal } from '../../../src/engine/replication/driver/proposal-pool.js'
-import { Liar } from './liar.js'
-import { type Member, VirtualNet } from './virtual-net.js'
+import type { ProposalMessage } from '../../../src/base/codec/index.ts'
+import type { Hash } from '../../../src/base/model/index.ts'
+import type { OwnProposal } from '../../../src/engine/replication/driver/proposal-pool.ts'
+import { Liar } from './liar.ts'
+import { type Member, VirtualNet } from './virtual-net.ts'
 
 const hashOf = ({ proposal }: OwnProposal): Hash => proposal.hash
 const hasClosed = ({ honest }: Liar): boolean => honest.some(({ ledgers }) => ledgers.length > 0)

@@ -1,11 +1,11 @@
 /** What operators are told about a validator that ledgers leave out is a prediction. These scenes check it. */
 import { expect, test } from 'vitest'
-import { Lateness } from '../../../src/operator/diagnosis/lateness.js'
-import { findSlow } from '../../../src/operator/diagnosis/slow-validators.js'
-import type { NodeView } from '../../../src/operator/node-view.js'
-import { useCachedVerification } from '../../helpers/cached-verification.js'
-import { Random } from '../random.js'
-import { DELAY_MS, VirtualNet } from './virtual-net.js'
+import { Lateness } from '../../../src/operator/diagnosis/lateness.ts'
+import { findSlow } from '../../../src/operator/diagnosis/slow-validators.ts'
+import type { NodeView } from '../../../src/operator/node-view.ts'
+import { useCachedVerification } from '../../helpers/cached-verification.ts'
+import { Random } from '../random.ts'
+import { DELAY_MS, VirtualNet } from './virtual-net.ts'
 
 useCachedVerification()
 

@@ -1,7 +1,7 @@
-import type { Hash, Ledger, Proposal } from '../../../src/base/model/index.js'
-import { closeLedger, nextTip, tipOf } from '../../../src/consensus/close-ledger.js'
-import type { OwnProposal, ProposalDraft } from '../../../src/engine/replication/driver/proposal-pool.js'
-import type { Member, VirtualNet } from './virtual-net.js'
+import type { Hash, Ledger, Proposal } from '../../../src/base/model/index.ts'
+import { closeLedger, nextTip, tipOf } from '../../../src/consensus/close-ledger.ts'
+import type { OwnProposal, ProposalDraft } from '../../../src/engine/replication/driver/proposal-pool.ts'
+import type { Member, VirtualNet } from './virtual-net.ts'
 
 /** A node examines this many gossiped proposals of one validator for one seq. */
 const EXAMINED = 3

@@ -1,6 +1,6 @@
-import type { UnitMutant } from '../unit-mutants.js'
-import { APPROVAL_MUTANTS } from './approval-mutants.js'
-import { HINT_MUTANTS } from './hint-mutants.js'
+import type { UnitMutant } from '../unit-mutants.ts'
+import { APPROVAL_MUTANTS } from './approval-mutants.ts'
+import { HINT_MUTANTS } from './hint-mutants.ts'
 
 const SLOW = 'test/sim/scenes/slow-validator.test.ts'
 const RULES = 'test/unit/consensus/rounds.test.ts'

@@ -1,14 +1,14 @@
 /** Four real drivers, journals and pools lose messages and power. What they have said must bind them afterwards. */
 
 import { describe, expect, test } from 'vitest'
-import type { Hash } from '../../../src/base/model/index.js'
-import { tipOf } from '../../../src/consensus/close-ledger.js'
-import { Journal } from '../../../src/engine/replication/driver/journal.js'
-import { restoreJournaled } from '../../../src/engine/replication/driver/journaled.js'
-import { TestUser } from '../../unit/engine/replication/forwarding/helpers.js'
-import { Random } from '../random.js'
-import { SimDisk } from '../sim-disk.js'
-import { type Described, type Member, VirtualNet } from './virtual-net.js'
+import type { Hash } from '../../../src/base/model/index.ts'
+import { tipOf } from '../../../src/consensus/close-ledger.ts'
+import { Journal } from '../../../src/engine/replication/driver/journal.ts'
+import { restoreJournaled } from '../../../src/engine/replication/driver/journaled.ts'
+import { TestUser } from '../../unit/engine/replication/forwarding/helpers.ts'
+import { Random } from '../random.ts'
+import { SimDisk } from '../sim-disk.ts'
+import { type Described, type Member, VirtualNet } from './virtual-net.ts'
 
 const POWER_CUTS = 60
 const LEDGERS_AFTER = 4

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import type { Hash, Ledger } from '../../../src/base/model/index.js'
-import { WIRE } from '../../../src/base/model/wire.js'
-import { Liar } from './liar.js'
-import { type Member, VirtualNet } from './virtual-net.js'
+import type { Hash, Ledger } from '../../../src/base/model/index.ts'
+import { WIRE } from '../../../src/base/model/wire.ts'
+import { Liar } from './liar.ts'
+import { type Member, VirtualNet } from './virtual-net.ts'
 
 const UNKNOWN = 'ee'.repeat(32)
 

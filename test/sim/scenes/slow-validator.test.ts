@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import { useCachedVerification } from '../../helpers/cached-verification.js'
-import { TestUser } from '../../unit/engine/replication/forwarding/helpers.js'
-import { DELAY_MS, type Member, VirtualNet } from './virtual-net.js'
+import { useCachedVerification } from '../../helpers/cached-verification.ts'
+import { TestUser } from '../../unit/engine/replication/forwarding/helpers.ts'
+import { DELAY_MS, type Member, VirtualNet } from './virtual-net.ts'
 
 useCachedVerification()
 

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import { parseJournal } from '../../../src/engine/replication/driver/journal-format.js'
-import { useCachedVerification } from '../../helpers/cached-verification.js'
-import { IS_LONG } from '../../helpers/long.js'
-import { Random } from '../random.js'
-import { type Member, VirtualNet } from './virtual-net.js'
+import { parseJournal } from '../../../src/engine/replication/driver/journal-format.ts'
+import { useCachedVerification } from '../../helpers/cached-verification.ts'
+import { IS_LONG } from '../../helpers/long.ts'
+import { Random } from '../random.ts'
+import { type Member, VirtualNet } from './virtual-net.ts'
 
 useCachedVerification()
 

@@ -16,9 +16,9 @@ import {
   signPayload,
   type VotePayload,
   voteBytes
-} from '../../../src/base/codec/index.js'
-import * as pb from '../../../src/base/codec/pb/sync.js'
-import { createKeyPair, Signer } from '../../../src/base/crypto/index.js'
+} from '../../../src/base/codec/index.ts'
+import * as pb from '../../../src/base/codec/pb/sync.ts'
+import { createKeyPair, Signer } from '../../../src/base/crypto/index.ts'
 import type {
   ConfigApproval,
   ConsensusConfig,
@@ -26,22 +26,22 @@ import type {
   Ledger,
   ProposalUser,
   PublicKey
-} from '../../../src/base/model/index.js'
-import { WIRE, wireOf } from '../../../src/base/model/wire.js'
-import { type LedgerTip, nextTip, tipOf } from '../../../src/consensus/close-ledger.js'
-import { DEFAULT_TIMEOUTS } from '../../../src/consensus/events.js'
-import { ConsensusDriver } from '../../../src/engine/replication/driver/consensus-driver.js'
-import { identifyInputs } from '../../../src/engine/replication/driver/forward-book.js'
-import { Journal, type JournalFile } from '../../../src/engine/replication/driver/journal.js'
-import type { ProposalContent } from '../../../src/engine/replication/driver/proposal-content.js'
-import { ProposalPool } from '../../../src/engine/replication/driver/proposal-pool.js'
-import { ProposalFetcher } from '../../../src/engine/replication/fetch/proposal-fetcher.js'
-import type { Network, RequestOptions } from '../../../src/network/index.js'
-import { MemoryFile } from '../../helpers/memory-file.js'
-import { TestUser } from '../../unit/engine/replication/forwarding/helpers.js'
-import { log, makeConfig } from '../../unit/storage/ledger/chain.js'
-import type { ClosedLedger } from '../messages.js'
-import { beginVirtualTime, runNextTimer } from './time.js'
+} from '../../../src/base/model/index.ts'
+import { WIRE, wireOf } from '../../../src/base/model/wire.ts'
+import { type LedgerTip, nextTip, tipOf } from '../../../src/consensus/close-ledger.ts'
+import { DEFAULT_TIMEOUTS } from '../../../src/consensus/events.ts'
+import { ConsensusDriver } from '../../../src/engine/replication/driver/consensus-driver.ts'
+import { identifyInputs } from '../../../src/engine/replication/driver/forward-book.ts'
+import { Journal, type JournalFile } from '../../../src/engine/replication/driver/journal.ts'
+import type { ProposalContent } from '../../../src/engine/replication/driver/proposal-content.ts'
+import { ProposalPool } from '../../../src/engine/replication/driver/proposal-pool.ts'
+import { ProposalFetcher } from '../../../src/engine/replication/fetch/proposal-fetcher.ts'
+import type { Network, RequestOptions } from '../../../src/network/index.ts'
+import { MemoryFile } from '../../helpers/memory-file.ts'
+import { TestUser } from '../../unit/engine/replication/forwarding/helpers.ts'
+import { log, makeConfig } from '../../unit/storage/ledger/chain.ts'
+import type { ClosedLedger } from '../messages.ts'
+import { beginVirtualTime, runNextTimer } from './time.ts'
 
 export const DELAY_MS = 10
 const GOSSIP_BYTES = 2 ** 20

@@ -1,9 +1,9 @@
-import type { ConsensusConfig, Hash, Proposal, PublicKey, Vote, VoteSet } from '../../../src/base/model/index.js'
-import type { LedgerTip } from '../../../src/consensus/close-ledger.js'
-import { SIGNATURE } from '../messages.js'
-import type { Core } from '../world.js'
-import { type Act, VARIANTS } from './moves.js'
-import { type Message, naming, proposalOf } from './validator.js'
+import type { ConsensusConfig, Hash, Proposal, PublicKey, Vote, VoteSet } from '../../../src/base/model/index.ts'
+import type { LedgerTip } from '../../../src/consensus/close-ledger.ts'
+import { SIGNATURE } from '../messages.ts'
+import type { Core } from '../world.ts'
+import { type Act, VARIANTS } from './moves.ts'
+import { type Message, naming, proposalOf } from './validator.ts'
 
 export interface Cast {
   code: Core

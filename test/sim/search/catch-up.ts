@@ -1,6 +1,6 @@
-import type { PublicKey } from '../../../src/base/model/index.js'
-import type { Clock } from '../clock.js'
-import type { Validator } from './validator.js'
+import type { PublicKey } from '../../../src/base/model/index.ts'
+import type { Clock } from '../clock.ts'
+import type { Validator } from './validator.ts'
 
 /** The waits of src/engine/replication/history/catch-up.ts. */
 const PATIENCE_MS = 300

@@ -1,6 +1,6 @@
-import type { Core } from '../world.js'
-import { Game, type Result, type Setting, type Strategy } from './game.js'
-import { deadMove, type Move, type Tactic } from './moves.js'
+import type { Core } from '../world.ts'
+import { Game, type Result, type Setting, type Strategy } from './game.ts'
+import { deadMove, type Move, type Tactic } from './moves.ts'
 
 /** The best that a search has found. */
 export interface Finding {

@@ -1,8 +1,8 @@
-import type { Random } from '../random.js'
-import type { Core } from '../world.js'
-import { type Finding, isWon } from './finding.js'
-import { Game, type Result, type Setting, type Strategy, type View } from './game.js'
-import { deadMove, type Move, Moves } from './moves.js'
+import type { Random } from '../random.ts'
+import type { Core } from '../world.ts'
+import { type Finding, isWon } from './finding.ts'
+import { Game, type Result, type Setting, type Strategy, type View } from './game.ts'
+import { deadMove, type Move, Moves } from './moves.ts'
 
 /** A state that some game has reached at the start of a round, and the moves that lead there. */
 interface Position {

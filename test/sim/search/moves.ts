@@ -1,4 +1,4 @@
-import type { Random } from '../random.js'
+import type { Random } from '../random.ts'
 
 export const KINDS = ['proposal', 'candidate', 'prevote', 'precommit'] as const
 export type Kind = (typeof KINDS)[number]

@@ -1,8 +1,8 @@
-import { seedsToTry } from '../killers.js'
-import type { Replacement } from '../replacements.js'
-import type { Core } from '../world.js'
-import { isWon } from './finding.js'
-import { type Search, search } from './search.js'
+import { seedsToTry } from '../killers.ts'
+import type { Replacement } from '../replacements.ts'
+import type { Core } from '../world.ts'
+import { isWon } from './finding.ts'
+import { type Search, search } from './search.ts'
 
 /** A core that lacks a rule for progress. The searching attacker must halt it, without being told how. */
 export interface SearchMutant {

@@ -1,7 +1,7 @@
-import type { Hash, Vote } from '../../../src/base/model/index.js'
-import type { Lock } from '../../../src/consensus/events.js'
-import type { Rules } from '../model/rules.js'
-import type { Attacker } from './attacker.js'
+import type { Hash, Vote } from '../../../src/base/model/index.ts'
+import type { Lock } from '../../../src/consensus/events.ts'
+import type { Rules } from '../model/rules.ts'
+import type { Attacker } from './attacker.ts'
 
 /** In the model's terms, the ledger of the bond and the other ledger. */
 const [BOUND, OTHER] = [0, 1]

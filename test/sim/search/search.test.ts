@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest'
-import { WIRE } from '../../../src/base/model/wire.js'
-import { IS_LONG } from '../../helpers/long.js'
-import { importBundled } from '../bundle.js'
-import { applyReplacements } from '../replacements.js'
-import type { Search } from './search.js'
+import { WIRE } from '../../../src/base/model/wire.ts'
+import { IS_LONG } from '../../helpers/long.ts'
+import { importBundled } from '../bundle.ts'
+import { applyReplacements } from '../replacements.ts'
+import type { Search } from './search.ts'
 
 const { CORE, huntBySearch, loadMutant, SEARCH_MUTANTS, search, tell, tryStandoffs } =
-  await importBundled<typeof import('./index.js')>('test/sim/search/index.ts')
+  await importBundled<typeof import('./index.ts')>('test/sim/search/index.ts')
 
 const mutantNamed = (part: string) => SEARCH_MUTANTS.find(({ name }) => name.includes(part))!
 

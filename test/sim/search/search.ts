@@ -1,10 +1,10 @@
-import { liveFaults, quorumOf } from '../../../src/consensus/quorum.js'
-import { Random } from '../random.js'
-import type { Core } from '../world.js'
-import { type Finding, isWon, simplify } from './finding.js'
-import { Game, type Result, type Setting } from './game.js'
-import { searchHalt } from './halt.js'
-import { longestExclusion, msPerLedger, playDead, searchHarm, WARM_UP } from './slow.js'
+import { liveFaults, quorumOf } from '../../../src/consensus/quorum.ts'
+import { Random } from '../random.ts'
+import type { Core } from '../world.ts'
+import { type Finding, isWon, simplify } from './finding.ts'
+import { Game, type Result, type Setting } from './game.ts'
+import { searchHalt } from './halt.ts'
+import { longestExclusion, msPerLedger, playDead, searchHarm, WARM_UP } from './slow.ts'
 
 export const GOALS = ['halt', 'slow', 'exclude'] as const
 export type Goal = (typeof GOALS)[number]

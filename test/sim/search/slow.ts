@@ -1,8 +1,8 @@
-import type { Random } from '../random.js'
-import type { Core } from '../world.js'
-import { type Finding, isWon } from './finding.js'
-import { Game, type Result, type Setting, type Strategy } from './game.js'
-import { deadMove, type Move, Moves } from './moves.js'
+import type { Random } from '../random.ts'
+import type { Core } from '../world.ts'
+import { type Finding, isWon } from './finding.ts'
+import { Game, type Result, type Setting, type Strategy } from './game.ts'
+import { deadMove, type Move, Moves } from './moves.ts'
 
 /** The honest validators get this many ledgers to learn whom not to wait for. */
 export const WARM_UP = 10

@@ -1,11 +1,11 @@
-import type { ConsensusConfig, PublicKey, Vote } from '../../../src/base/model/index.js'
-import type { Lock } from '../../../src/consensus/events.js'
-import { quorumOf } from '../../../src/consensus/quorum.js'
-import { makeConfig, TIP } from '../../unit/consensus/helpers.js'
-import { Clock } from '../clock.js'
-import { SIGNATURE } from '../messages.js'
-import type { Core } from '../world.js'
-import { proposalOf, type Surroundings, Validator } from './validator.js'
+import type { ConsensusConfig, PublicKey, Vote } from '../../../src/base/model/index.ts'
+import type { Lock } from '../../../src/consensus/events.ts'
+import { quorumOf } from '../../../src/consensus/quorum.ts'
+import { makeConfig, TIP } from '../../unit/consensus/helpers.ts'
+import { Clock } from '../clock.ts'
+import { SIGNATURE } from '../messages.ts'
+import type { Core } from '../world.ts'
+import { proposalOf, type Surroundings, Validator } from './validator.ts'
 
 export interface Standoffs {
   n: number

@@ -1,8 +1,8 @@
-import type { Hash, PublicKey } from '../../../src/base/model/index.js'
-import type { Clock } from '../clock.js'
-import type { Cast } from './attacker.js'
-import { VARIANTS } from './moves.js'
-import { idOfProposal, type Message, placeOf, type Validator } from './validator.js'
+import type { Hash, PublicKey } from '../../../src/base/model/index.ts'
+import type { Clock } from '../clock.ts'
+import type { Cast } from './attacker.ts'
+import { VARIANTS } from './moves.ts'
+import { idOfProposal, type Message, placeOf, type Validator } from './validator.ts'
 
 /** Tells a game in words. Honest validators are H0, H1 ..., Byzantine ones Z0, Z1 ..., and ledgers L1, L2 ... */
 export class Story {

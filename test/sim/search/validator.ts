@@ -1,5 +1,5 @@
-import type { Candidate, Hash, Proposal, PublicKey, Vote } from '../../../src/base/model/index.js'
-import type { Consensus } from '../../../src/consensus/consensus.js'
+import type { Candidate, Hash, Proposal, PublicKey, Vote } from '../../../src/base/model/index.ts'
+import type { Consensus } from '../../../src/consensus/consensus.ts'
 import type {
   ConsensusEffect,
   ConsensusEvent,
@@ -7,12 +7,12 @@ import type {
   Journaled,
   Lock,
   Timer
-} from '../../../src/consensus/events.js'
-import { RESULT } from '../../unit/consensus/helpers.js'
-import type { Clock } from '../clock.js'
-import { idOf } from '../ids.js'
-import { type ClosedLedger, SIGNATURE } from '../messages.js'
-import type { Core } from '../world.js'
+} from '../../../src/consensus/events.ts'
+import { RESULT } from '../../unit/consensus/helpers.ts'
+import type { Clock } from '../clock.ts'
+import { idOf } from '../ids.ts'
+import { type ClosedLedger, SIGNATURE } from '../messages.ts'
+import type { Core } from '../world.ts'
 
 export type Message = Extract<ConsensusEvent, { type: 'proposal' | 'vote' | 'candidate' }>
 

@@ -1,10 +1,10 @@
-import { genesisLedger, outputsRootOf } from '../../../src/base/codec/index.js'
-import type { StoredLedger } from '../../../src/storage/ledger/reader.js'
-import { NOISE } from './marked-run.js'
-import type { Program } from './program.js'
-import { SPOKEN } from './sim-runner.js'
-import type { Stage } from './stage.js'
-import { HIST_PATH, type WholeNode } from './whole-node.js'
+import { genesisLedger, outputsRootOf } from '../../../src/base/codec/index.ts'
+import type { StoredLedger } from '../../../src/storage/ledger/reader.ts'
+import { NOISE } from './marked-run.ts'
+import type { Program } from './program.ts'
+import { SPOKEN } from './sim-runner.ts'
+import type { Stage } from './stage.ts'
+import { HIST_PATH, type WholeNode } from './whole-node.ts'
 
 /** Ledgers that a node may be behind the others with its executions when it is asked to stop. */
 const STATE_BEHIND_MAX = 20

@@ -1,5 +1,5 @@
-import type { WholeProfile } from './profile.js'
-import { rolloutRandom } from './rollout-profile.js'
+import type { WholeProfile } from './profile.ts'
+import { rolloutRandom } from './rollout-profile.ts'
 
 /** How many requests of one seed are bad. No seed draws any: only an override asks for them. */
 export interface BadProfile {

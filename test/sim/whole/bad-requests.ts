@@ -1,13 +1,13 @@
-import type { ExecutionResult } from '../../../src/base/model/index.js'
-import { workOf } from '../../../src/base/model/retry.js'
-import { WIRE, wireOf } from '../../../src/base/model/wire.js'
-import type { Random } from '../random.js'
-import { BAD_KINDS } from './bad-profile.js'
-import { isMarked } from './load-profile.js'
-import type { MarkedConduct } from './marked-run.js'
-import type { Program } from './program.js'
-import type { Stage } from './stage.js'
-import type { WholeNode } from './whole-node.js'
+import type { ExecutionResult } from '../../../src/base/model/index.ts'
+import { workOf } from '../../../src/base/model/retry.ts'
+import { WIRE, wireOf } from '../../../src/base/model/wire.ts'
+import type { Random } from '../random.ts'
+import { BAD_KINDS } from './bad-profile.ts'
+import { isMarked } from './load-profile.ts'
+import type { MarkedConduct } from './marked-run.ts'
+import type { Program } from './program.ts'
+import type { Stage } from './stage.ts'
+import type { WholeNode } from './whole-node.ts'
 
 /** The node's clock sees a request late, and looks only now and then. So an `edge` may take this much longer. */
 const EDGE_MS = 150

@@ -1,6 +1,6 @@
-import { WIRE } from '../../../src/base/model/wire.js'
-import { AWAY, QUIET, type WholeMutant } from './mutant-profiles.js'
-import type { WholeProfile } from './profile.js'
+import { WIRE } from '../../../src/base/model/wire.ts'
+import { AWAY, QUIET, type WholeMutant } from './mutant-profiles.ts'
+import type { WholeProfile } from './profile.ts'
 
 const SENDING: Partial<WholeProfile> = { ...QUIET, isHotPocket: false, batchEveryMs: 50, faultMs: 3000 }
 export const LYING: Partial<WholeProfile> = { ...SENDING, byzantine: 1 }

@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { Hash, RequestAnswer } from '../../../src/base/model/index.js'
-import type { BatchInput } from '../../../src/consensus/request-batches.js'
-import { RecordedAnswers } from '../../../src/engine/run/ledger-requests.js'
-import type { Outcome } from '../../../src/users/requests/types.js'
-import { isMarked } from './load-profile.js'
-import type { Stage } from './stage.js'
-import type { WholeNode } from './whole-node.js'
+import type { Hash, RequestAnswer } from '../../../src/base/model/index.ts'
+import type { BatchInput } from '../../../src/consensus/request-batches.ts'
+import { RecordedAnswers } from '../../../src/engine/run/ledger-requests.ts'
+import type { Outcome } from '../../../src/users/requests/types.ts'
+import { isMarked } from './load-profile.ts'
+import type { Stage } from './stage.ts'
+import type { WholeNode } from './whole-node.ts'
 
 /** Only these excuse a missing receipt. The milestones must suffice on every node, whatever it has skipped. */
 const EXCUSES = /stopping|no longer kept|cannot read its ledgers/

@@ -1,4 +1,4 @@
-import { rolloutRandom } from './rollout-profile.js'
+import { rolloutRandom } from './rollout-profile.ts'
 
 /** How the users of one seed send batches of signed requests. */
 export interface BatchProfile {

@@ -1,9 +1,9 @@
-import { answersOwnWay } from '../own-outputs.js'
-import type { Patches } from '../patches.js'
-import type { Faults } from './faults.js'
-import type { Conduct } from './sim-runner.js'
-import type { Stage } from './stage.js'
-import type { WholeNode } from './whole-node.js'
+import { answersOwnWay } from '../own-outputs.ts'
+import type { Patches } from '../patches.ts'
+import type { Faults } from './faults.ts'
+import type { Conduct } from './sim-runner.ts'
+import type { Stage } from './stage.ts'
+import type { WholeNode } from './whole-node.ts'
 
 /** Draws how each execution goes on each node. */
 export class Conducts {

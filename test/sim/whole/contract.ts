@@ -1,5 +1,5 @@
-import type { PublicKey, UserOutput } from '../../../src/base/model/index.js'
-import type { Execution } from '../../../src/contract/index.js'
+import type { PublicKey, UserOutput } from '../../../src/base/model/index.ts'
+import type { Execution } from '../../../src/contract/index.ts'
 
 /** The files that a contract works on: those of a node, or those of the model. */
 export interface ContractFiles {

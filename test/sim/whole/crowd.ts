@@ -1,10 +1,10 @@
-import { WIRE } from '../../../src/base/model/wire.js'
-import type { UserNotice } from '../../../src/users/index.js'
-import { signInput } from '../../helpers/signed-input.js'
-import { COMMANDS, seqOfAnswer } from './contract.js'
-import type { SimUser } from './sim-users.js'
-import type { Stage } from './stage.js'
-import type { WholeNode } from './whole-node.js'
+import { WIRE } from '../../../src/base/model/wire.ts'
+import type { UserNotice } from '../../../src/users/index.ts'
+import { signInput } from '../../helpers/signed-input.ts'
+import { COMMANDS, seqOfAnswer } from './contract.ts'
+import type { SimUser } from './sim-users.ts'
+import type { Stage } from './stage.ts'
+import type { WholeNode } from './whole-node.ts'
 
 /** Nodes remember a nonce for 64 ledgers, and an input here is valid for up to 20. */
 const RECENT_LEDGERS = 44

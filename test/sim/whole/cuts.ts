@@ -1,8 +1,8 @@
-import { type Shrunk, shrinkRun } from '../shrink.js'
-import type { WholeProfile } from './profile.js'
-import type { Program } from './program.js'
-import { NO_ROLLOUT } from './rollout-profile.js'
-import { simulateWhole, type WholeOutcome } from './whole-world.js'
+import { type Shrunk, shrinkRun } from '../shrink.ts'
+import type { WholeProfile } from './profile.ts'
+import type { Program } from './program.ts'
+import { NO_ROLLOUT } from './rollout-profile.ts'
+import { simulateWhole, type WholeOutcome } from './whole-world.ts'
 
 /** What can be left out of a run of whole nodes, one after another, and how. */
 const CUTS: Partial<WholeProfile>[] = [

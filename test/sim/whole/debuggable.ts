@@ -1,4 +1,4 @@
-import type { Debuggable } from '../../helpers/collection-sizes.js'
+import type { Debuggable } from '../../helpers/collection-sizes.ts'
 
 const METHOD: keyof Debuggable = 'debugCollections'
 /** The formatter puts the closing brace of a class below its first word, unless the class is empty. */

@@ -1,5 +1,5 @@
-import { DAMAGING, DIFFERING, QUIET, type WholeMutant } from './mutant-profiles.js'
-import type { WholeProfile } from './profile.js'
+import { DAMAGING, DIFFERING, QUIET, type WholeMutant } from './mutant-profiles.ts'
+import type { WholeProfile } from './profile.ts'
 
 const mayCrash = ({ crashEveryMs, crashOnIoRate }: WholeProfile): boolean => crashEveryMs + crashOnIoRate > 0
 

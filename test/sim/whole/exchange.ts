@@ -1,8 +1,8 @@
-import type { RequestError } from '../../../src/network/errors.js'
-import type { RequestOptions } from '../../../src/network/index.js'
-import type { Hub } from './hub.js'
-import { runIn } from './running.js'
-import type { SimNetwork } from './sim-network.js'
+import type { RequestError } from '../../../src/network/errors.ts'
+import type { RequestOptions } from '../../../src/network/index.ts'
+import type { Hub } from './hub.ts'
+import { runIn } from './running.ts'
+import type { SimNetwork } from './sim-network.ts'
 
 const FIRST_BYTE_MS = 10_000
 const SILENCE_MS = 20_000

@@ -1,8 +1,8 @@
-import { WIRE } from '../../../src/base/model/wire.js'
-import { KEYS } from '../../../src/storage/ledger/keys.js'
-import { Losses } from './losses.js'
-import type { Stage } from './stage.js'
-import { type CrashKind, JOURNAL_PATH, LEDGERS_PATH, type WholeNode } from './whole-node.js'
+import { WIRE } from '../../../src/base/model/wire.ts'
+import { KEYS } from '../../../src/storage/ledger/keys.ts'
+import { Losses } from './losses.ts'
+import type { Stage } from './stage.ts'
+import { type CrashKind, JOURNAL_PATH, LEDGERS_PATH, type WholeNode } from './whole-node.ts'
 
 /** A node that was told to stop has stopped after this. */
 export const STOP_MAX_MS = 60_000

@@ -1,11 +1,11 @@
-import { EMPTY_OUTPUTS_ROOT } from '../../../src/base/codec/index.js'
-import { WIRE } from '../../../src/base/model/wire.js'
-import { KEYS } from '../../../src/storage/ledger/keys.js'
-import { expectedQuorum } from '../profile.js'
-import type { Crowd } from './crowd.js'
-import type { Faults } from './faults.js'
-import type { Stage } from './stage.js'
-import { LEDGERS_PATH, type WholeNode } from './whole-node.js'
+import { EMPTY_OUTPUTS_ROOT } from '../../../src/base/codec/index.ts'
+import { WIRE } from '../../../src/base/model/wire.ts'
+import { KEYS } from '../../../src/storage/ledger/keys.ts'
+import { expectedQuorum } from '../profile.ts'
+import type { Crowd } from './crowd.ts'
+import type { Faults } from './faults.ts'
+import type { Stage } from './stage.ts'
+import { LEDGERS_PATH, type WholeNode } from './whole-node.ts'
 
 /** Ledgers to be closed after the faults. */
 const LEDGERS_AFTER = 4

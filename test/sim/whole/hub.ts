@@ -1,9 +1,9 @@
-import type { PublicKey } from '../../../src/base/model/index.js'
-import type { RequestHandler, Topic } from '../../../src/network/index.js'
-import type { Clock } from '../clock.js'
-import type { Random } from '../random.js'
-import type { SimNetwork } from './sim-network.js'
-import type { MessageKind } from './wire-needs.js'
+import type { PublicKey } from '../../../src/base/model/index.ts'
+import type { RequestHandler, Topic } from '../../../src/network/index.ts'
+import type { Clock } from '../clock.ts'
+import type { Random } from '../random.ts'
+import type { SimNetwork } from './sim-network.ts'
+import type { MessageKind } from './wire-needs.ts'
 
 /** A peer that has gone is noticed after at most this. */
 const GONE_MS = 1000

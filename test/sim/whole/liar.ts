@@ -10,17 +10,17 @@ import {
   ledgerHashOf,
   type ProposalMessage,
   parseLedgerRecord
-} from '../../../src/base/codec/index.js'
-import * as pb from '../../../src/base/codec/pb/sync.js'
-import type { Proposal, PublicKey } from '../../../src/base/model/index.js'
-import { encodeForwardAnswer } from '../../../src/engine/replication/forwarding/wire.js'
-import type { RequestHandler, Topic } from '../../../src/network/index.js'
-import { forgeLedgers } from '../byzantine-node.js'
-import type { ClosedLedger, Peer } from '../messages.js'
-import type { Manners } from './hub.js'
-import type { Stage } from './stage.js'
-import type { WholeNode } from './whole-node.js'
-import type { WholeScene } from './whole-scene.js'
+} from '../../../src/base/codec/index.ts'
+import * as pb from '../../../src/base/codec/pb/sync.ts'
+import type { Proposal, PublicKey } from '../../../src/base/model/index.ts'
+import { encodeForwardAnswer } from '../../../src/engine/replication/forwarding/wire.ts'
+import type { RequestHandler, Topic } from '../../../src/network/index.ts'
+import { forgeLedgers } from '../byzantine-node.ts'
+import type { ClosedLedger, Peer } from '../messages.ts'
+import type { Manners } from './hub.ts'
+import type { Stage } from './stage.ts'
+import type { WholeNode } from './whole-node.ts'
+import type { WholeScene } from './whole-scene.ts'
 
 const GOSSIP_BYTES = 16 * 1024 * 1024
 /** A new one each time: what waits for it goes with it. */

@@ -1,6 +1,6 @@
-import { collectionSizes } from '../../helpers/collection-sizes.js'
-import type { WholeProfile } from './profile.js'
-import type { WholeNode } from './whole-node.js'
+import { collectionSizes } from '../../helpers/collection-sizes.ts'
+import type { WholeProfile } from './profile.ts'
+import type { WholeNode } from './whole-node.ts'
 
 /** What the bounds of a run depend on. */
 interface Scale {

@@ -1,5 +1,5 @@
-import type { Replacement } from '../replacements.js'
-import type { WholeMutant } from './mutant-profiles.js'
+import type { Replacement } from '../replacements.ts'
+import type { WholeMutant } from './mutant-profiles.ts'
 
 const MARKS = 'contract/run/marks.ts'
 const LAST_CHECK = '    if (!isRunning || this.#requestMs < this.#budgetMs) return null'

@@ -1,8 +1,8 @@
-import { expectedQuorum } from '../profile.js'
-import { NO_BATCHES } from './batch-profile.js'
-import { QUIET } from './mutant-profiles.js'
-import type { WholeProfile } from './profile.js'
-import { NO_ROLLOUT, rolloutRandom } from './rollout-profile.js'
+import { expectedQuorum } from '../profile.ts'
+import { NO_BATCHES } from './batch-profile.ts'
+import { QUIET } from './mutant-profiles.ts'
+import type { WholeProfile } from './profile.ts'
+import { NO_ROLLOUT, rolloutRandom } from './rollout-profile.ts'
 
 /** Honest requests that take time. No seed draws any: only an override that names a `scene` asks for them. */
 export interface Load {

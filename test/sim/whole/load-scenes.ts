@@ -10,13 +10,13 @@
  *
  * Discarded executions are judged last, so that a collapse shows as a backlog, and not as its first discarded execution.
  */
-import { workOf } from '../../../src/base/model/retry.js'
-import type { Random } from '../random.js'
-import type { Faults } from './faults.js'
-import { LOAD_MAX_MS, type Load } from './load-profile.js'
-import { type LoadRequest, LoadUsers, type Manner } from './load-users.js'
-import type { Stage } from './stage.js'
-import type { WholeNode } from './whole-node.js'
+import { workOf } from '../../../src/base/model/retry.ts'
+import type { Random } from '../random.ts'
+import type { Faults } from './faults.ts'
+import { LOAD_MAX_MS, type Load } from './load-profile.ts'
+import { type LoadRequest, LoadUsers, type Manner } from './load-users.ts'
+import type { Stage } from './stage.ts'
+import type { WholeNode } from './whole-node.ts'
 
 /** The nodes have measured a few executions by then. */
 const WARM_UP_MS = 5000

@@ -1,11 +1,11 @@
-import { encodeRequestBatch, openBatch } from '../../../src/base/codec/index.js'
-import type { PublicKey } from '../../../src/base/model/index.js'
-import type { Outcome, Submission } from '../../../src/users/requests/types.js'
-import type { Random } from '../random.js'
-import type { Load } from './load-profile.js'
-import { keyPairOf, SimSigner } from './quick-keys.js'
-import type { Stage } from './stage.js'
-import type { WholeNode } from './whole-node.js'
+import { encodeRequestBatch, openBatch } from '../../../src/base/codec/index.ts'
+import type { PublicKey } from '../../../src/base/model/index.ts'
+import type { Outcome, Submission } from '../../../src/users/requests/types.ts'
+import type { Random } from '../random.ts'
+import type { Load } from './load-profile.ts'
+import { keyPairOf, SimSigner } from './quick-keys.ts'
+import type { Stage } from './stage.ts'
+import type { WholeNode } from './whole-node.ts'
 
 /** Just under the longest life of a request, because the clocks differ. */
 const LIFE_MS = 290_000

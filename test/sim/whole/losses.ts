@@ -1,7 +1,7 @@
-import { KEYS } from '../../../src/storage/ledger/keys.js'
-import type { SimFiles } from './sim-files.js'
-import type { Stage } from './stage.js'
-import { DIR, HIST_PATH, JOURNAL_PATH, LEDGERS_PATH, STATE_PATH, type WholeNode } from './whole-node.js'
+import { KEYS } from '../../../src/storage/ledger/keys.ts'
+import type { SimFiles } from './sim-files.ts'
+import type { Stage } from './stage.ts'
+import { DIR, HIST_PATH, JOURNAL_PATH, LEDGERS_PATH, STATE_PATH, type WholeNode } from './whole-node.ts'
 
 type Entry = { path: string; kind: 'file' | 'dir' | 'link'; mode: number; bytes: Buffer; target: string }
 

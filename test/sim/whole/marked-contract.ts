@@ -1,6 +1,6 @@
-import type { PublicKey, UserOutput } from '../../../src/base/model/index.js'
-import type { Execution } from '../../../src/contract/index.js'
-import { type ContractFiles, type ContractResult, runContract } from './contract.js'
+import type { PublicKey, UserOutput } from '../../../src/base/model/index.ts'
+import type { Execution } from '../../../src/contract/index.ts'
+import { type ContractFiles, type ContractResult, runContract } from './contract.ts'
 
 /** A request that is about to run or to be refused. */
 export interface Begun {

@@ -1,6 +1,6 @@
-import type { Replacement } from '../replacements.js'
-import type { WholeViolationKind } from './checks.js'
-import type { WholeProfile } from './profile.js'
+import type { Replacement } from '../replacements.ts'
+import type { WholeViolationKind } from './checks.ts'
+import type { WholeProfile } from './profile.ts'
 
 /** A fault outside of the core that runs of whole nodes must find. */
 export interface WholeMutant {

@@ -1,11 +1,11 @@
-import { targetOfApproval } from '../../../src/base/model/approval-target.js'
-import { numberOf } from '../../../src/base/model/config-numbers.js'
-import type { ConfigApproval, ConsensusConfig } from '../../../src/base/model/index.js'
-import { compareApprovals, isFulfilled } from '../../../src/consensus/approvals.js'
-import { Changes } from '../changes.js'
-import { isLeftToContract, Patches } from '../patches.js'
-import type { Stage } from './stage.js'
-import type { WholeNode } from './whole-node.js'
+import { targetOfApproval } from '../../../src/base/model/approval-target.ts'
+import { numberOf } from '../../../src/base/model/config-numbers.ts'
+import type { ConfigApproval, ConsensusConfig } from '../../../src/base/model/index.ts'
+import { compareApprovals, isFulfilled } from '../../../src/consensus/approvals.ts'
+import { Changes } from '../changes.ts'
+import { isLeftToContract, Patches } from '../patches.ts'
+import type { Stage } from './stage.ts'
+import type { WholeNode } from './whole-node.ts'
 
 /** The operators of the nodes: each tells its own node what shall be changed. */
 export class Operators {

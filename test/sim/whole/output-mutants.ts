@@ -1,5 +1,5 @@
-import { QUIET, type WholeMutant } from './mutant-profiles.js'
-import type { WholeProfile } from './profile.js'
+import { QUIET, type WholeMutant } from './mutant-profiles.ts'
+import type { WholeProfile } from './profile.ts'
 
 const OWN_OUTPUTS: Partial<WholeProfile> = { ...QUIET, isHotPocket: true, ownOutputsRate: 1, inputEveryMs: 100 }
 const EXECUTOR = 'engine/replication/execution/executor.ts'

@@ -1,4 +1,4 @@
-import { ALL_NEEDED, AWAY, CHANGING, HUSHED, LOSING, QUIET, type WholeMutant } from './mutant-profiles.js'
+import { ALL_NEEDED, AWAY, CHANGING, HUSHED, LOSING, QUIET, type WholeMutant } from './mutant-profiles.ts'
 
 const ALONE_WITH_POWER_CUTS = {
   ...QUIET,

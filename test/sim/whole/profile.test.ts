@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { Random } from '../random.js'
-import { drawWholeProfile, fitWhole } from './profile.js'
+import { Random } from '../random.ts'
+import { drawWholeProfile, fitWhole } from './profile.ts'
 
 const drawn = Array.from({ length: 200 }, (_, seed) => drawWholeProfile(new Random(seed)))
 

@@ -1,10 +1,10 @@
-import { expectedQuorum } from '../profile.js'
-import type { Random } from '../random.js'
-import type { BadProfile } from './bad-profile.js'
-import { type BatchProfile, NO_BATCHES } from './batch-profile.js'
-import type { LinkFaults } from './hub.js'
-import type { LoadProfile } from './load-profile.js'
-import { NO_ROLLOUT, type RolloutProfile } from './rollout-profile.js'
+import { expectedQuorum } from '../profile.ts'
+import type { Random } from '../random.ts'
+import type { BadProfile } from './bad-profile.ts'
+import { type BatchProfile, NO_BATCHES } from './batch-profile.ts'
+import type { LinkFaults } from './hub.ts'
+import type { LoadProfile } from './load-profile.ts'
+import { NO_ROLLOUT, type RolloutProfile } from './rollout-profile.ts'
 
 /** What one seed draws. */
 export interface WholeProfile extends LinkFaults, RolloutProfile, BatchProfile, BadProfile, LoadProfile {

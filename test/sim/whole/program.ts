@@ -3,24 +3,24 @@ import { existsSync, readFileSync } from 'node:fs'
 import { basename, join, relative } from 'node:path'
 import { compileFunction } from 'node:vm'
 import { build, type Plugin } from 'esbuild'
-import { WIRE } from '../../../src/base/model/wire.js'
-import type { ContractError } from '../../../src/contract/errors.js'
-import type { budgetOf, RequestClock } from '../../../src/contract/run/marks.js'
-import type { ProposalPool } from '../../../src/engine/replication/driver/proposal-pool.js'
-import type { Executor } from '../../../src/engine/replication/execution/executor.js'
-import type { RequestError } from '../../../src/network/errors.js'
-import type { openNode } from '../../../src/node/node.js'
-import type { approve } from '../../../src/operator/membership.js'
-import type { checkClosedLedger } from '../../../src/storage/ledger/check.js'
-import { ROOT } from '../bundle.js'
-import { applyReplacements, type Replacement } from '../replacements.js'
-import { makeDebuggable } from './debuggable.js'
-import { TrackedAbortSignal } from './joined-signals.js'
-import { PACKAGES } from './packages.js'
-import { OLDER_WIRE } from './rollout-profile.js'
-import { runningProcess, runningWire } from './running.js'
-import { STAND_INS, watchExecutor, watchPool } from './stand-ins.js'
-import { GLOBALS, requireSystemModule } from './surroundings.js'
+import { WIRE } from '../../../src/base/model/wire.ts'
+import type { ContractError } from '../../../src/contract/errors.ts'
+import type { budgetOf, RequestClock } from '../../../src/contract/run/marks.ts'
+import type { ProposalPool } from '../../../src/engine/replication/driver/proposal-pool.ts'
+import type { Executor } from '../../../src/engine/replication/execution/executor.ts'
+import type { RequestError } from '../../../src/network/errors.ts'
+import type { openNode } from '../../../src/node/node.ts'
+import type { approve } from '../../../src/operator/membership.ts'
+import type { checkClosedLedger } from '../../../src/storage/ledger/check.ts'
+import { ROOT } from '../bundle.ts'
+import { applyReplacements, type Replacement } from '../replacements.ts'
+import { makeDebuggable } from './debuggable.ts'
+import { TrackedAbortSignal } from './joined-signals.ts'
+import { PACKAGES } from './packages.ts'
+import { OLDER_WIRE } from './rollout-profile.ts'
+import { runningProcess, runningWire } from './running.ts'
+import { STAND_INS, watchExecutor, watchPool } from './stand-ins.ts'
+import { GLOBALS, requireSystemModule } from './surroundings.ts'
 
 interface Exports {
   openNode: typeof openNode
@@ -127,12 +127,12 @@ async function createProgram(faults: readonly Replacement[]): Promise<Program> {
 async function compile(changed: ReadonlyMap<string, string>): Promise<string> {
   const moved = [...STAND_INS.keys()].find((name) => !existsSync(join(SOURCE, `${name}.ts`)))
   if (moved !== undefined) throw new Error(`the stand-in ${moved} replaces no file of src: follow its move`)
-  const filter = new RegExp(`/(${[...STAND_INS.keys()].map((name) => basename(name)).join('|')})\\.js$`)
+  const filter = new RegExp(`/(${[...STAND_INS.keys()].map((name) => basename(name)).join('|')})\\.ts$`)
   const simulated: Plugin = {
     name: 'simulated',
     setup: ({ onResolve, onLoad }) => {
       onResolve({ filter }, ({ path, resolveDir }) => {
-        const name = relative(SOURCE, join(resolveDir, path)).replace(/\.js$/, '')
+        const name = relative(SOURCE, join(resolveDir, path)).replace(/\.ts$/, '')
         return STAND_INS.has(name) ? { path: name, external: true } : null
       })
       onLoad({ filter: /\.ts$/ }, ({ path }) => ({

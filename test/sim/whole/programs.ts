@@ -1,8 +1,8 @@
-import { blake3Hex } from '../../../src/base/crypto/index.js'
-import type { Hash } from '../../../src/base/model/index.js'
-import { ORIGINAL_PROGRAM } from '../../../src/consensus/approvals.js'
-import { type ContractManifest, manifestHash, PIECE_BYTES } from '../../../src/governance/programs/manifest.js'
-import type { SimFiles } from './sim-files.js'
+import { blake3Hex } from '../../../src/base/crypto/index.ts'
+import type { Hash } from '../../../src/base/model/index.ts'
+import { ORIGINAL_PROGRAM } from '../../../src/consensus/approvals.ts'
+import { type ContractManifest, manifestHash, PIECE_BYTES } from '../../../src/governance/programs/manifest.ts'
+import type { SimFiles } from './sim-files.ts'
 
 /** The files of a contract. What a simulated contract does is the same for all that work, so bin/ itself is checked. */
 export interface SimProgram {

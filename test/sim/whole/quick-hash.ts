@@ -1,5 +1,5 @@
 import { createBLAKE3 } from 'hash-wasm'
-import { BLAKE3 as native } from '../../../src/base/crypto/blake3-library.js'
+import { BLAKE3 as native } from '../../../src/base/crypto/blake3-library.ts'
 
 /** Above this the native code is faster, below it the call into it takes most of the time. */
 const SMALL_BYTES = 4096

@@ -1,5 +1,5 @@
-import * as keys from '../../../src/base/crypto/keys.js'
-import { quickHash } from './quick-hash.js'
+import * as keys from '../../../src/base/crypto/keys.ts'
+import { quickHash } from './quick-hash.ts'
 
 /**
  * Signatures that cost next to nothing: a hash over key and content. Anybody could make one for any key, so they stand for

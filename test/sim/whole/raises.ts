@@ -1,6 +1,6 @@
-import type { Faults } from './faults.js'
-import type { Stage } from './stage.js'
-import type { WholeNode } from './whole-node.js'
+import type { Faults } from './faults.ts'
+import type { Stage } from './stage.ts'
+import type { WholeNode } from './whole-node.ts'
 
 /** A node's history is raised once it has pruned this many ledgers. */
 const PRUNED_MIN = 60

@@ -1,4 +1,4 @@
-import type { ContractFiles } from './contract.js'
+import type { ContractFiles } from './contract.ts'
 
 /** The files of a node, which have identities beside their contents. */
 export interface OpenableFiles extends ContractFiles {

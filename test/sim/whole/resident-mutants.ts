@@ -1,5 +1,5 @@
-import { QUIET, type WholeMutant } from './mutant-profiles.js'
-import type { WholeProfile } from './profile.js'
+import { QUIET, type WholeMutant } from './mutant-profiles.ts'
+import type { WholeProfile } from './profile.ts'
 
 const RESIDENT: Partial<WholeProfile> = {
   ...QUIET,

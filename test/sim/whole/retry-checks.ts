@@ -1,10 +1,10 @@
-import type { Hash, Ledger, LedgerInput, PublicKey } from '../../../src/base/model/index.js'
-import { carriedIn, runningGroupOf, workOf } from '../../../src/base/model/retry.js'
-import { loggedIdOf } from '../../../src/consensus/dedup-log.js'
-import { usersOf } from '../../../src/engine/run/ledger-requests.js'
-import { messagesIn } from './marked-contract.js'
-import type { MarkedEnd } from './marked-run.js'
-import type { WholeMark } from './marks.js'
+import type { Hash, Ledger, LedgerInput, PublicKey } from '../../../src/base/model/index.ts'
+import { carriedIn, runningGroupOf, workOf } from '../../../src/base/model/retry.ts'
+import { loggedIdOf } from '../../../src/consensus/dedup-log.ts'
+import { usersOf } from '../../../src/engine/run/ledger-requests.ts'
+import { messagesIn } from './marked-contract.ts'
+import type { MarkedEnd } from './marked-run.ts'
+import type { WholeMark } from './marks.ts'
 
 /** What a user has heard: ledger `seq` ran this input last, with this status if one was named. */
 interface Told {

@@ -1,6 +1,6 @@
-import { WIRE } from '../../../src/base/model/wire.js'
-import { QUIET, type WholeMutant } from './mutant-profiles.js'
-import type { WholeProfile } from './profile.js'
+import { WIRE } from '../../../src/base/model/wire.ts'
+import { QUIET, type WholeMutant } from './mutant-profiles.ts'
+import type { WholeProfile } from './profile.ts'
 
 /** Several inputs share each ledger, and one in four is bad. */
 const BAD: Partial<WholeProfile> = {

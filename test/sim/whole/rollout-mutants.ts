@@ -1,6 +1,6 @@
-import { QUIET, type WholeMutant } from './mutant-profiles.js'
-import type { WholeProfile } from './profile.js'
-import { OLDER_WIRE } from './rollout-profile.js'
+import { QUIET, type WholeMutant } from './mutant-profiles.ts'
+import type { WholeProfile } from './profile.ts'
+import { OLDER_WIRE } from './rollout-profile.ts'
 
 type Override = Partial<WholeProfile>
 

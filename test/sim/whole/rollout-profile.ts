@@ -1,5 +1,5 @@
-import { WIRE } from '../../../src/base/model/wire.js'
-import { Random } from '../random.js'
+import { WIRE } from '../../../src/base/model/wire.ts'
+import { Random } from '../random.ts'
 
 /** How new releases and new programs come to the network of one seed. */
 export interface RolloutProfile {

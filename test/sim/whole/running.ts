@@ -3,7 +3,7 @@
  * instances of each class would defeat V8's inline caches. Timers, clocks and files ask here whom they serve.
  */
 import { promiseHooks } from 'node:v8'
-import type { SimProcess } from './sim-process.js'
+import type { SimProcess } from './sim-process.ts'
 
 const OWNER = Symbol('process')
 type Owned = Promise<unknown> & { [OWNER]?: SimProcess | undefined }

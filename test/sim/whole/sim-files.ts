@@ -1,5 +1,5 @@
 import { constants } from 'node:fs'
-import type { Random } from '../random.js'
+import type { Random } from '../random.ts'
 
 type DataChange = { at: number; bytes: Buffer } | { size: number }
 /** What one call changes in directories, whole or not at all: the inode of a name, or that it is gone. */

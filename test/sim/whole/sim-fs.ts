@@ -1,8 +1,8 @@
 import { constants } from 'node:fs'
 import { promisify } from 'node:util'
-import { runningProcess } from './running.js'
-import { fileError, type SimFiles } from './sim-files.js'
-import type { Handle, IoKind } from './sim-process.js'
+import { runningProcess } from './running.ts'
+import { fileError, type SimFiles } from './sim-files.ts'
+import type { Handle, IoKind } from './sim-process.ts'
 
 type Path = string | Buffer
 interface RemoveOptions {

@@ -1,6 +1,6 @@
-import type { Random } from '../random.js'
-import { runningProcess } from './running.js'
-import type { IoKind } from './sim-process.js'
+import type { Random } from '../random.ts'
+import { runningProcess } from './running.ts'
+import type { IoKind } from './sim-process.ts'
 
 type Op = { type: 'put'; key: string; value: Uint8Array } | { type: 'del'; key: string }
 interface Range {

@@ -1,5 +1,5 @@
-import type { Hash, PublicKey } from '../../../src/base/model/index.js'
-import type { RequestError } from '../../../src/network/errors.js'
+import type { Hash, PublicKey } from '../../../src/base/model/index.ts'
+import type { RequestError } from '../../../src/network/errors.ts'
 import type {
   NetworkOptions,
   NonVotingReason,
@@ -8,13 +8,13 @@ import type {
   RequestHandler,
   RequestOptions,
   Topic
-} from '../../../src/network/index.js'
-import type { HandlerOptions } from '../../../src/network/requests/server.js'
-import type { GossipHandler, NetworkEvents, PublishOptions } from '../../../src/network/types.js'
-import { CUT_RETRY_MS, Exchange } from './exchange.js'
-import type { Hub } from './hub.js'
-import { runIn } from './running.js'
-import type { SimProcess } from './sim-process.js'
+} from '../../../src/network/index.ts'
+import type { HandlerOptions } from '../../../src/network/requests/server.ts'
+import type { GossipHandler, NetworkEvents, PublishOptions } from '../../../src/network/types.ts'
+import { CUT_RETRY_MS, Exchange } from './exchange.ts'
+import type { Hub } from './hub.ts'
+import { runIn } from './running.ts'
+import type { SimProcess } from './sim-process.ts'
 
 const STATUS_INTERVAL_MS = 2000
 /** Gossip does not deliver the same bytes again for so long, unless they are sent as new ones. */

@@ -1,9 +1,9 @@
-import type { Clock } from '../clock.js'
-import type { Random } from '../random.js'
-import { runIn } from './running.js'
-import { type Inode, SimFiles } from './sim-files.js'
-import { LevelFiles } from './sim-level.js'
-import type { WholeNode } from './whole-node.js'
+import type { Clock } from '../clock.ts'
+import type { Random } from '../random.ts'
+import { runIn } from './running.ts'
+import { type Inode, SimFiles } from './sim-files.ts'
+import { LevelFiles } from './sim-level.ts'
+import type { WholeNode } from './whole-node.ts'
 
 export type IoKind = 'read' | 'write' | 'sync'
 

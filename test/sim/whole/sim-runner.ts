@@ -1,12 +1,12 @@
-import type { ConsensusConfig, UserOutput } from '../../../src/base/model/index.js'
-import type { ContractError } from '../../../src/contract/errors.js'
-import type { Execution, ExecutionOutcome } from '../../../src/contract/index.js'
-import { type ContractFiles, type ContractResult, runContract } from './contract.js'
-import { type MarkedConduct, MarkedRun } from './marked-run.js'
-import { BROKEN } from './programs.js'
-import { type OpenableFiles, ResidentMemory } from './resident-memory.js'
-import { runningProcess } from './running.js'
-import type { SimFiles } from './sim-files.js'
+import type { ConsensusConfig, UserOutput } from '../../../src/base/model/index.ts'
+import type { ContractError } from '../../../src/contract/errors.ts'
+import type { Execution, ExecutionOutcome } from '../../../src/contract/index.ts'
+import { type ContractFiles, type ContractResult, runContract } from './contract.ts'
+import { type MarkedConduct, MarkedRun } from './marked-run.ts'
+import { BROKEN } from './programs.ts'
+import { type OpenableFiles, ResidentMemory } from './resident-memory.ts'
+import { runningProcess } from './running.ts'
+import type { SimFiles } from './sim-files.ts'
 
 /** Writes of one execution that take time: with many inputs the rest goes at once. */
 const STEPS_WAITED = 12

@@ -1,12 +1,12 @@
-import { inputIdOf } from '../../../src/base/codec/input-id.js'
-import { challengeOf } from '../../../src/base/codec/user-proof.js'
-import type { Signer } from '../../../src/base/crypto/index.js'
-import type { Hash, ProposalUser, PublicKey, UserProof } from '../../../src/base/model/index.js'
-import type { InputSource } from '../../../src/engine/mempool/types.js'
-import type { UserNotice, UserServerOptions, UserServerStatus } from '../../../src/users/index.js'
-import type { UserServer } from '../../../src/users/server/user-server.js'
-import { runIn } from './running.js'
-import type { SimProcess } from './sim-process.js'
+import { inputIdOf } from '../../../src/base/codec/input-id.ts'
+import { challengeOf } from '../../../src/base/codec/user-proof.ts'
+import type { Signer } from '../../../src/base/crypto/index.ts'
+import type { Hash, ProposalUser, PublicKey, UserProof } from '../../../src/base/model/index.ts'
+import type { InputSource } from '../../../src/engine/mempool/types.ts'
+import type { UserNotice, UserServerOptions, UserServerStatus } from '../../../src/users/index.ts'
+import type { UserServer } from '../../../src/users/server/user-server.ts'
+import { runIn } from './running.ts'
+import type { SimProcess } from './sim-process.ts'
 
 export interface SimUser {
   readonly name: string

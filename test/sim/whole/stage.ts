@@ -1,11 +1,11 @@
-import type { Clock } from '../clock.js'
-import type { Random } from '../random.js'
-import type { BadRequests } from './bad-requests.js'
-import type { WholeChecks } from './checks.js'
-import type { Hub } from './hub.js'
-import type { WholeMark } from './marks.js'
-import type { WholeProfile } from './profile.js'
-import type { WholeNode } from './whole-node.js'
+import type { Clock } from '../clock.ts'
+import type { Random } from '../random.ts'
+import type { BadRequests } from './bad-requests.ts'
+import type { WholeChecks } from './checks.ts'
+import type { Hub } from './hub.ts'
+import type { WholeMark } from './marks.ts'
+import type { WholeProfile } from './profile.ts'
+import type { WholeNode } from './whole-node.ts'
 
 /** What the parts of a simulated world share. */
 export interface Stage {

@@ -4,18 +4,18 @@
  * Timers, files, LevelDB and threads are replaced below the node instead, in surroundings.ts. As arguments they would
  * pass through hundreds of files, and a file that called Node.js directly would escape the simulation unnoticed.
  */
-import type { ProposalPool } from '../../../src/engine/replication/driver/proposal-pool.js'
-import type { Executor } from '../../../src/engine/replication/execution/executor.js'
-import type { NetworkOptions } from '../../../src/network/index.js'
-import type { Platform } from '../../../src/node/platform.js'
-import type { UserServerOptions } from '../../../src/users/index.js'
-import type { Program } from './program.js'
-import { QUICK_HASH } from './quick-hash.js'
-import { SIM_KEYS } from './quick-keys.js'
-import { runningProcess } from './running.js'
-import { SimNetwork } from './sim-network.js'
-import { SimRunner } from './sim-runner.js'
-import { SimUserServer } from './sim-users.js'
+import type { ProposalPool } from '../../../src/engine/replication/driver/proposal-pool.ts'
+import type { Executor } from '../../../src/engine/replication/execution/executor.ts'
+import type { NetworkOptions } from '../../../src/network/index.ts'
+import type { Platform } from '../../../src/node/platform.ts'
+import type { UserServerOptions } from '../../../src/users/index.ts'
+import type { Program } from './program.ts'
+import { QUICK_HASH } from './quick-hash.ts'
+import { SIM_KEYS } from './quick-keys.ts'
+import { runningProcess } from './running.ts'
+import { SimNetwork } from './sim-network.ts'
+import { SimRunner } from './sim-runner.ts'
+import { SimUserServer } from './sim-users.ts'
 
 async function openNetwork(options: NetworkOptions, { RequestError }: Program): Promise<SimNetwork> {
   const process = runningProcess()

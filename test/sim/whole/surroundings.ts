@@ -1,9 +1,9 @@
 import * as childProcess from 'node:child_process'
 import * as crypto from 'node:crypto'
 import { createRequire } from 'node:module'
-import { runIn, runningProcess } from './running.js'
-import { createFs, MANIFEST } from './sim-fs.js'
-import { createLevelClass } from './sim-level.js'
+import { runIn, runningProcess } from './running.ts'
+import { createFs, MANIFEST } from './sim-fs.ts'
+import { createLevelClass } from './sim-level.ts'
 
 interface Timer {
   run: () => void

@@ -1,8 +1,8 @@
-import type { Hash, Ledger } from '../../../src/base/model/index.js'
-import { WIRE, wireOf } from '../../../src/base/model/wire.js'
-import { ORIGINAL_PROGRAM } from '../../../src/consensus/approvals.js'
-import { expectedQuorum } from '../profile.js'
-import type { Stage } from './stage.js'
+import type { Hash, Ledger } from '../../../src/base/model/index.ts'
+import { WIRE, wireOf } from '../../../src/base/model/wire.ts'
+import { ORIGINAL_PROGRAM } from '../../../src/consensus/approvals.ts'
+import { expectedQuorum } from '../profile.ts'
+import type { Stage } from './stage.ts'
 
 /** Checks by the chain alone that a failed deploy is undone, and no other. It does not read the config's `fallback`. */
 export class TrialChecks {

@@ -1,4 +1,4 @@
-import { runIn } from './running.js'
+import { runIn } from './running.ts'
 
 /** Node.js settles all promises between two immediates, but polls the kernel only once for a batch of them. */
 const BATCH = 32

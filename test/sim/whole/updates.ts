@@ -1,10 +1,10 @@
-import { WIRE, wireOf } from '../../../src/base/model/wire.js'
-import type { Random } from '../random.js'
-import { OLDER_WIRE } from './rollout-profile.js'
-import type { SimNetwork } from './sim-network.js'
-import type { Stage } from './stage.js'
-import type { WholeNode } from './whole-node.js'
-import { type MessageKind, wireNeededFor } from './wire-needs.js'
+import { WIRE, wireOf } from '../../../src/base/model/wire.ts'
+import type { Random } from '../random.ts'
+import { OLDER_WIRE } from './rollout-profile.ts'
+import type { SimNetwork } from './sim-network.ts'
+import type { Stage } from './stage.ts'
+import type { WholeNode } from './whole-node.ts'
+import { type MessageKind, wireNeededFor } from './wire-needs.ts'
 
 /** After the faults, so many ledgers must close with each mix of releases before the next update. */
 const LEDGERS_BETWEEN = 2

@@ -16,10 +16,10 @@ import {
   SIGNING_DOMAINS,
   signPayload,
   voteBytes
-} from '../../../src/base/codec/index.js'
-import { inputIdOf } from '../../../src/base/codec/input-id.js'
-import { challengeOf } from '../../../src/base/codec/user-proof.js'
-import type { Signer } from '../../../src/base/crypto/index.js'
+} from '../../../src/base/codec/index.ts'
+import { inputIdOf } from '../../../src/base/codec/input-id.ts'
+import { challengeOf } from '../../../src/base/codec/user-proof.ts'
+import type { Signer } from '../../../src/base/crypto/index.ts'
 import type {
   Candidate,
   ConsensusConfig,
@@ -30,13 +30,13 @@ import type {
   ProposalUser,
   PublicKey,
   Vote
-} from '../../../src/base/model/index.js'
-import { closeLedger, type LedgerTip, tipOf } from '../../../src/consensus/close-ledger.js'
-import { advanceDedupLog, type DedupLog, dedupLogAt } from '../../../src/consensus/dedup-log.js'
-import type { Message } from '../messages.js'
-import type { Scene } from '../scene.js'
-import { keyPairOf, SimSigner } from './quick-keys.js'
-import type { Stage } from './stage.js'
+} from '../../../src/base/model/index.ts'
+import { closeLedger, type LedgerTip, tipOf } from '../../../src/consensus/close-ledger.ts'
+import { advanceDedupLog, type DedupLog, dedupLogAt } from '../../../src/consensus/dedup-log.ts'
+import type { Message } from '../messages.ts'
+import type { Scene } from '../scene.ts'
+import { keyPairOf, SimSigner } from './quick-keys.ts'
+import type { Stage } from './stage.ts'
 
 const NONCE = Buffer.alloc(16)
 /** Ledgers for which proposals are remembered. */

@@ -1,12 +1,12 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { describe, expect, test } from 'vitest'
-import { importBundled, ROOT } from '../bundle.js'
-import { FORGETTING, LYING, RIVALS } from './batch-mutants.js'
-import type { WholeMutant } from './mutant-profiles.js'
+import { importBundled, ROOT } from '../bundle.ts'
+import { FORGETTING, LYING, RIVALS } from './batch-mutants.ts'
+import type { WholeMutant } from './mutant-profiles.ts'
 
 const { loadProgram, simulateWhole, WHOLE_MUTANTS, WHOLE_SEEDS_MAX } =
-  await importBundled<typeof import('./index.js')>('test/sim/whole/index.ts')
+  await importBundled<typeof import('./index.ts')>('test/sim/whole/index.ts')
 
 const program = await loadProgram()
 

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import { callerHeaders } from '../../../src/adapters/http/callers.js'
-import type { Header } from '../../../src/adapters/http/message.js'
-import { createKeyPair, Signer } from '../../../src/base/crypto/index.js'
-import { vouchFor } from '../../../src/users/http/service/adapters/stand-ins.js'
+import { callerHeaders } from '../../../src/adapters/http/callers.ts'
+import type { Header } from '../../../src/adapters/http/message.ts'
+import { createKeyPair, Signer } from '../../../src/base/crypto/index.ts'
+import { vouchFor } from '../../../src/users/http/service/adapters/stand-ins.ts'
 
 const validator = new Signer(createKeyPair())
 const other = new Signer(createKeyPair())

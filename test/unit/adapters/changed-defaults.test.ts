@@ -1,8 +1,8 @@
 /** What a deploy must tell its operator, given the adapter in force and its arguments. */
 import { expect, it } from 'vitest'
-import { parseArguments } from '../../../src/adapters/arguments.js'
-import { checkOption } from '../../../src/adapters/options.js'
-import { type Adapted, describeChangedDefaults } from '../../../src/cli/project/adapters/changed-defaults.js'
+import { parseArguments } from '../../../src/adapters/arguments.ts'
+import { checkOption } from '../../../src/adapters/options.ts'
+import { type Adapted, describeChangedDefaults } from '../../../src/cli/project/adapters/changed-defaults.ts'
 
 const TODAY = 13
 const adapted = (line: string, release = TODAY): Adapted => ({

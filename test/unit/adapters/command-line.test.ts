@@ -1,10 +1,10 @@
 import { execFileSync } from 'node:child_process'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { parseArguments, toArguments } from '../../../src/adapters/arguments.js'
-import { type AdaptedCommand, checkOption } from '../../../src/adapters/options.js'
-import { ARGUMENTS_MAX, LINE_BYTES_MAX, parseCommandLine } from '../../../src/adapters/stdio/command-line.js'
-import { adapterOptionsOption } from '../../../src/cli/project/adapters/choice.js'
+import { parseArguments, toArguments } from '../../../src/adapters/arguments.ts'
+import { type AdaptedCommand, checkOption } from '../../../src/adapters/options.ts'
+import { ARGUMENTS_MAX, LINE_BYTES_MAX, parseCommandLine } from '../../../src/adapters/stdio/command-line.ts'
+import { adapterOptionsOption } from '../../../src/cli/project/adapters/choice.ts'
 
 const parse = (message: string | Buffer, subcommands?: string[]) => parseCommandLine(Buffer.from(message), subcommands)
 

@@ -1,11 +1,11 @@
 import { symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { judgeProfile } from '../../../src/cli/debug/check/adapters/profile.js'
-import { parseContractJson } from '../../../src/cli/project/contract-json.js'
-import { prepareProgram } from '../../../src/cli/project/prepare.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { type Tree, writeTree } from '../../helpers/trees.js'
+import { judgeProfile } from '../../../src/cli/debug/check/adapters/profile.ts'
+import { parseContractJson } from '../../../src/cli/project/contract-json.ts'
+import { prepareProgram } from '../../../src/cli/project/prepare.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { type Tree, writeTree } from '../../helpers/trees.ts'
 
 const JSON_KEYS = { adapter: 'http', binary: 'node', binargs: ['bin/app.js'] }
 

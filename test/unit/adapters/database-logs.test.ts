@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest'
-import { FileChanges } from '../../../src/adapters/changes.js'
-import { findDatabaseLogs } from '../../../src/adapters/database-logs.js'
-import { describeWrites } from '../../../src/adapters/http/read-verdict.js'
-import { describeWritten, proposeDisposable } from '../../../src/cli/debug/check/adapters/disposable.js'
-import { proposeLocal } from '../../../src/cli/debug/check/adapters/needs.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { writeTree } from '../../helpers/trees.js'
+import { FileChanges } from '../../../src/adapters/changes.ts'
+import { findDatabaseLogs } from '../../../src/adapters/database-logs.ts'
+import { describeWrites } from '../../../src/adapters/http/read-verdict.ts'
+import { describeWritten, proposeDisposable } from '../../../src/cli/debug/check/adapters/disposable.ts'
+import { proposeLocal } from '../../../src/cli/debug/check/adapters/needs.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { writeTree } from '../../helpers/trees.ts'
 
 const OWN_LIST = { disposable: [] }
 

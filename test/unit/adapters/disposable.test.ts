@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
-import { parseArguments, toArguments } from '../../../src/adapters/arguments.js'
-import { findEntry } from '../../../src/adapters/http/disposable.js'
-import { judgeRead } from '../../../src/adapters/http/read-verdict.js'
-import { type AdapterOptions, checkOption } from '../../../src/adapters/options.js'
-import { describeWritten, proposeDisposable } from '../../../src/cli/debug/check/adapters/disposable.js'
+import { parseArguments, toArguments } from '../../../src/adapters/arguments.ts'
+import { findEntry } from '../../../src/adapters/http/disposable.ts'
+import { judgeRead } from '../../../src/adapters/http/read-verdict.ts'
+import { type AdapterOptions, checkOption } from '../../../src/adapters/options.ts'
+import { describeWritten, proposeDisposable } from '../../../src/cli/debug/check/adapters/disposable.ts'
 
 const argumentsOf = (options: Partial<AdapterOptions>) => toArguments({ name: 'http', options, words: ['app'] })
 

@@ -3,12 +3,12 @@ import { once } from 'node:events'
 import { closeSync, lstatSync, openSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { listHeldPaths, listOpenFiles } from '../../../src/adapters/machine.js'
-import { Mirror } from '../../../src/adapters/mirror.js'
-import { DEFAULT_OPTIONS } from '../../../src/adapters/options.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { NEEDS_LINUX, NEEDS_PYTHON } from '../../helpers/needs.js'
-import { writeTree } from '../../helpers/trees.js'
+import { listHeldPaths, listOpenFiles } from '../../../src/adapters/machine.ts'
+import { Mirror } from '../../../src/adapters/mirror.ts'
+import { DEFAULT_OPTIONS } from '../../../src/adapters/options.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { NEEDS_LINUX, NEEDS_PYTHON } from '../../helpers/needs.ts'
+import { writeTree } from '../../helpers/trees.ts'
 
 /** Python's mmap keeps a duplicate of the descriptor, so this closes them all. */
 const MAPS_AND_CLOSES = `

@@ -1,14 +1,14 @@
 import * as fs from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { listEntries } from '../../../src/adapters/files.js'
-import { Mirror } from '../../../src/adapters/mirror.js'
-import { type AdapterOptions, DEFAULT_OPTIONS } from '../../../src/adapters/options.js'
-import { prepareProgram, writeBin } from '../../../src/cli/project/prepare.js'
-import { createContractDir, loadConfig } from '../../../src/config/index.js'
-import { readManifest, readPiece } from '../../../src/governance/programs/published.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { type Tree, writeTree } from '../../helpers/trees.js'
+import { listEntries } from '../../../src/adapters/files.ts'
+import { Mirror } from '../../../src/adapters/mirror.ts'
+import { type AdapterOptions, DEFAULT_OPTIONS } from '../../../src/adapters/options.ts'
+import { prepareProgram, writeBin } from '../../../src/cli/project/prepare.ts'
+import { createContractDir, loadConfig } from '../../../src/config/index.ts'
+import { readManifest, readPiece } from '../../../src/governance/programs/published.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { type Tree, writeTree } from '../../helpers/trees.ts'
 
 async function makeNode(files: Tree, links: Record<string, string> = {}): Promise<string> {
   const dir = writeTree(fs.realpathSync(await makeTempDir()), { 'state/db': 'data', ...files })

@@ -2,8 +2,8 @@ import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { askLsof, findTcpListeners } from '../../../src/adapters/machine.js'
-import { NEEDS_LINUX, needs } from '../../helpers/needs.js'
+import { askLsof, findTcpListeners } from '../../../src/adapters/machine.ts'
+import { NEEDS_LINUX, needs } from '../../helpers/needs.ts'
 
 const readPaths = vi.hoisted((): string[] => [])
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { agreeableHeaders, headersForServer } from '../../../src/adapters/http/headers.js'
-import { encodeRequest, type Header, parseRequest, parseResponse } from '../../../src/adapters/http/message.js'
+import { agreeableHeaders, headersForServer } from '../../../src/adapters/http/headers.ts'
+import { encodeRequest, type Header, parseRequest, parseResponse } from '../../../src/adapters/http/message.ts'
 
 const bytes = (text: string) => Buffer.from(text, 'latin1')
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { bytesOf, type Entry, fitInto } from '../../../src/adapters/mirror-plan.js'
+import { bytesOf, type Entry, fitInto } from '../../../src/adapters/mirror-plan.ts'
 
 const ROOM = 4 << 20
 const file = (path: string, size: number): Entry => ({ path, kind: 'file', size })

@@ -1,9 +1,9 @@
 /** The table of the adapters' options: how they travel as arguments, and what a deploy adds. */
 import { describe, expect, it } from 'vitest'
-import { parseArguments, toArguments } from '../../../src/adapters/arguments.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { deployOver } from '../../helpers/deploy-over.js'
-import { writeTree } from '../../helpers/trees.js'
+import { parseArguments, toArguments } from '../../../src/adapters/arguments.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { deployOver } from '../../helpers/deploy-over.ts'
+import { writeTree } from '../../helpers/trees.ts'
 
 const parse = (pairs: string) => parseArguments(['http', ...pairs.split(' '), '--', 'app'])
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { choosePort, findNamedPorts, type PortRule } from '../../../src/adapters/http/port-choice.js'
-import { deployOver } from '../../helpers/deploy-over.js'
+import { choosePort, findNamedPorts, type PortRule } from '../../../src/adapters/http/port-choice.ts'
+import { deployOver } from '../../helpers/deploy-over.ts'
 
 const REFUSED = expect.stringContaining('name it as "port"')
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import type { Header } from '../../../src/adapters/http/message.js'
-import { fingerprintOfRequest } from '../../../src/users/http/service/adapters/request-fingerprint.js'
+import type { Header } from '../../../src/adapters/http/message.ts'
+import { fingerprintOfRequest } from '../../../src/users/http/service/adapters/request-fingerprint.ts'
 
 function form(boundary: string, parts: string[], { target = '/orders', headers = [] as Header[] } = {}): string {
   const line = `--${boundary.replaceAll('"', '')}`

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { isReworded, showsFileTimes } from '../../../src/cli/debug/check/adapters/server-memory.js'
+import { isReworded, showsFileTimes } from '../../../src/cli/debug/check/adapters/server-memory.ts'
 
 const page = (text: string) => ({ status: 200, headers: [], body: Buffer.from(text) })
 

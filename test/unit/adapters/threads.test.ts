@@ -1,9 +1,9 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { isAlive, listThreads } from '../../../src/adapters/machine.js'
-import { Quiet } from '../../../src/adapters/quiet.js'
-import { NEEDS_LINUX } from '../../helpers/needs.js'
+import { isAlive, listThreads } from '../../../src/adapters/machine.ts'
+import { Quiet } from '../../../src/adapters/quiet.ts'
+import { NEEDS_LINUX } from '../../helpers/needs.ts'
 
 it('shows that a sleeping thread has run between two looks, and that it has ended', NEEDS_LINUX, async () => {
   const child = spawn('cat')

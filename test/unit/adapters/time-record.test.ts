@@ -1,9 +1,9 @@
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { keyOf, setTime, TimeRecord, toSettable } from '../../../src/adapters/http/time-record.js'
-import { Random } from '../../sim/random.js'
-import { makeDir } from '../contract/helpers.js'
+import { keyOf, setTime, TimeRecord, toSettable } from '../../../src/adapters/http/time-record.ts'
+import { Random } from '../../sim/random.ts'
+import { makeDir } from '../contract/helpers.ts'
 
 const bytesIn = (dir: string) => fs.readFileSync(join(dir, '.hp-times'))
 

@@ -2,10 +2,10 @@ import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { exchange } from '../../../src/adapters/http/exchange.js'
-import { awaitReading } from '../../../src/adapters/http/unread-body.js'
-import { runningNow } from '../../../src/sdk/node/running-clock.js'
-import { makeTempDir } from '../../helpers/cluster.js'
+import { exchange } from '../../../src/adapters/http/exchange.ts'
+import { awaitReading } from '../../../src/adapters/http/unread-body.ts'
+import { runningNow } from '../../../src/sdk/node/running-clock.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
 
 it.each([
   ['unread', true],

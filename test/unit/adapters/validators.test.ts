@@ -1,6 +1,6 @@
 import type { BigIntStats } from 'node:fs'
 import { expect, it } from 'vitest'
-import { withLedgerValidators, withReadValidators } from '../../../src/adapters/http/validators.js'
+import { withLedgerValidators, withReadValidators } from '../../../src/adapters/http/validators.ts'
 
 const NS = 1_800_000_000_123_456_789n
 const DATE = 'Fri, 15 Jan 2027 08:00:00 GMT'

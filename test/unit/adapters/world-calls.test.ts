@@ -3,10 +3,10 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { readNativeProgram } from '../../../src/base/system/native-programs.js'
-import { buildSyscallFilter } from '../../../src/contract/sandbox/seccomp.js'
-import { needs } from '../../helpers/needs.js'
-import { makeDir } from '../contract/helpers.js'
+import { readNativeProgram } from '../../../src/base/system/native-programs.ts'
+import { buildSyscallFilter } from '../../../src/contract/sandbox/seccomp.ts'
+import { needs } from '../../helpers/needs.ts'
+import { makeDir } from '../contract/helpers.ts'
 
 const HEADER = ['/usr/include/x86_64-linux-gnu/asm/unistd_64.h', '/usr/include/asm/unistd_64.h'].find(existsSync)
 const NEWEST_CALL = 435

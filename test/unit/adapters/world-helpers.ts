@@ -1,14 +1,14 @@
 import { cpSync, existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { expect } from 'vitest'
-import { encodeFrame, isFrame, splitFrames } from '../../../src/base/codec/frames.js'
-import type { ConsensusConfig } from '../../../src/base/model/index.js'
-import { WIRE } from '../../../src/base/model/wire.js'
-import type { Execution } from '../../../src/contract/index.js'
-import { useBundledScript } from '../../helpers/bundled-script.js'
-import { HAS_PYTHON, skipFor } from '../../helpers/needs.js'
-import { findTracingLack } from '../../helpers/tracing-lack.js'
-import { keyOf, makeDir, makeExecution, makeRunner, type TestOptions } from '../contract/helpers.js'
+import { encodeFrame, isFrame, splitFrames } from '../../../src/base/codec/frames.ts'
+import type { ConsensusConfig } from '../../../src/base/model/index.ts'
+import { WIRE } from '../../../src/base/model/wire.ts'
+import type { Execution } from '../../../src/contract/index.ts'
+import { useBundledScript } from '../../helpers/bundled-script.ts'
+import { HAS_PYTHON, skipFor } from '../../helpers/needs.ts'
+import { findTracingLack } from '../../helpers/tracing-lack.ts'
+import { keyOf, makeDir, makeExecution, makeRunner, type TestOptions } from '../contract/helpers.ts'
 
 export const NEEDS_TRACER = skipFor(findTracingLack() ?? (HAS_PYTHON ? null : 'needs python3'))
 /** The ledgers of a test are a second apart from here, and no restart of all nodes lies between them. */

@@ -1,8 +1,8 @@
 import { writeFile } from 'node:fs/promises'
 import { setTimeout as delay } from 'node:timers/promises'
 import { expect, it, onTestFinished } from 'vitest'
-import { acquireNodeLock, pidPath } from '../../../src/base/system/directory-lock.js'
-import { makeTempDir } from '../../helpers/cluster.js'
+import { acquireNodeLock, pidPath } from '../../../src/base/system/directory-lock.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
 
 it('a command does not take a node for another command before the node has written its id', async () => {
   const dir = await makeTempDir()

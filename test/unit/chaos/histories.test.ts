@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { STOP_REASONS } from '../../../src/base/model/stop.js'
-import type { Call, History, Outcome } from '../../chaos/histories/history.js'
-import { checkHistory, type Rule, survivingCalls } from '../../chaos/histories/model.js'
+import { STOP_REASONS } from '../../../src/base/model/stop.ts'
+import type { Call, History, Outcome } from '../../chaos/histories/history.ts'
+import { checkHistory, type Rule, survivingCalls } from '../../chaos/histories/model.ts'
 import {
   BURST,
   CELLS,
@@ -11,7 +11,7 @@ import {
   type Look,
   Register,
   type Write
-} from '../../chaos/histories/register.js'
+} from '../../chaos/histories/register.ts'
 
 const write = (id: string, ending: Ending = 'answer'): Write => ({
   ...{ verb: 'write', id, first: 0, count: 3, step: 1 },

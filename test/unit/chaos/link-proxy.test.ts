@@ -2,10 +2,10 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterEach, describe, expect, it } from 'vitest'
-import { LinkProxy } from '../../chaos/link-proxy.js'
-import { needs } from '../../helpers/needs.js'
-import { findFreePort, HOST } from '../../helpers/ports.js'
-import { waitUntil } from '../../helpers/wait.js'
+import { LinkProxy } from '../../chaos/link-proxy.ts'
+import { needs } from '../../helpers/needs.ts'
+import { findFreePort, HOST } from '../../helpers/ports.ts'
+import { waitUntil } from '../../helpers/wait.ts'
 
 const closers: (() => unknown)[] = []
 afterEach(async () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { drawManifest, drawRound, quorumOf } from '../../chaos/manifest.js'
+import { drawManifest, drawRound, quorumOf } from '../../chaos/manifest.ts'
 
 const SEEDS = Array.from({ length: 300 }, (_, index) => index)
 /** Faults that take something from the disk or the protocol of a node. */

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { trendOf } from '../../chaos/memory.js'
-import { Books, type Teller } from '../../helpers/bank.js'
+import { trendOf } from '../../chaos/memory.ts'
+import { Books, type Teller } from '../../helpers/bank.ts'
 
 const series = (mibAt: (minute: number) => number): number[] => Array.from({ length: 60 }, (_, minute) => mibAt(minute))
 

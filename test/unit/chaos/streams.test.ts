@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { checkStreams, type Stream } from '../../chaos/histories/twins/stream-model.js'
+import { checkStreams, type Stream } from '../../chaos/histories/twins/stream-model.ts'
 
 const ORDER = ['a', 'b', 'c', 'd']
 const event = (value: number) => ({ topic: `write/${ORDER[value]}`, value, seq: value, index: 0, timeMs: 1000 * value })

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import type { Ledger } from '../../../src/base/model/index.js'
-import type { Heard, Sent } from '../../chaos/traffic.js'
-import { checkAnswers, replay } from '../../chaos/truth.js'
+import type { Ledger } from '../../../src/base/model/index.ts'
+import type { Heard, Sent } from '../../chaos/traffic.ts'
+import { checkAnswers, replay } from '../../chaos/truth.ts'
 
 const ALICE = 'aa'
 const BOB = 'bb'

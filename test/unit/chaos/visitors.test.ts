@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { checkVisits } from '../../chaos/histories/visitors.js'
+import { checkVisits } from '../../chaos/histories/visitors.ts'
 
 it.each([
   ['answered', ['w1'], []],

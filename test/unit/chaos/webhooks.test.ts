@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest'
-import type { Rule } from '../../chaos/histories/model.js'
+import type { Rule } from '../../chaos/histories/model.ts'
 import {
   checkWebhooks,
   type Delivery,
   type HookHistory,
   type Resumption,
   type WebhookHistory
-} from '../../chaos/histories/webhook-model.js'
+} from '../../chaos/histories/webhook-model.ts'
 
 const ORDER = [...'abcdefghi']
 

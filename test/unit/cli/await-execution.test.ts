@@ -1,11 +1,11 @@
 import { expect, it, vi } from 'vitest'
-import { awaitFirstRun } from '../../../src/cli/deploy/await-execution.js'
+import { awaitFirstRun } from '../../../src/cli/deploy/await-execution.ts'
 
 const { runs, results } = vi.hoisted(() => ({ runs: new Map<string, { seq: number }>(), results: [] as string[] }))
 const RAN = { seq: 7, status: 'ok' }
 const deployments = [0, 7].map((seq) => ({ seq, hash: String(seq).repeat(64) }))
 
-vi.mock('../../../src/operator/admin-api/index.js', async (original) => ({
+vi.mock('../../../src/operator/admin-api/index.ts', async (original) => ({
   ...(await original<object>()),
   adminRequest: async (dir: string, path: string) => {
     const run = runs.get(dir)

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { CheckProgress } from '../../../src/cli/terminal/check-progress.js'
+import { CheckProgress } from '../../../src/cli/terminal/check-progress.ts'
 
 function show(stream: { isTTY: boolean; columns: number }) {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'performance'] })

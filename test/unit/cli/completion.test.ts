@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import { expect, it } from 'vitest'
-import { findInPath } from '../../../src/base/util/executable.js'
-import { callCli } from '../../helpers/call-cli.js'
+import { findInPath } from '../../../src/base/util/executable.ts'
+import { callCli } from '../../helpers/call-cli.ts'
 
 /** Each program prints what its shell offers at the end of `line`. Zsh completes only in a terminal, so its builtins are replaced. */
 const PROGRAMS: Record<string, (script: string, line: string) => string> = {

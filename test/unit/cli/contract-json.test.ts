@@ -1,8 +1,8 @@
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { readContractJson } from '../../../src/cli/project/contract-json.js'
-import { makeTempDir } from '../../helpers/cluster.js'
+import { readContractJson } from '../../../src/cli/project/contract-json.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
 
 async function read(content: string | Buffer) {
   const folder = join(await makeTempDir(), 'My Project')

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Command } from 'commander'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { createProgram } from '../../../src/cli/start/program.js'
+import { createProgram } from '../../../src/cli/start/program.ts'
 
 let base: string
 

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import type { BuildTarget } from '../../../src/cli/project/deploy-build.js'
-import { prepareProgram } from '../../../src/cli/project/prepare.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { writeTree } from '../../helpers/trees.js'
+import type { BuildTarget } from '../../../src/cli/project/deploy-build.ts'
+import { prepareProgram } from '../../../src/cli/project/prepare.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { writeTree } from '../../helpers/trees.ts'
 
 const TARGET = { network: 'id', recoveries: ['b', 'a'] }
 const WRITES_BOTH =

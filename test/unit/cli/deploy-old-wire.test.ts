@@ -1,11 +1,11 @@
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { expect, it } from 'vitest'
-import { createAdminServer } from '../../../src/operator/admin-api/index.js'
-import { callCli } from '../../helpers/call-cli.js'
-import { onCleanup } from '../../helpers/cleanup.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { createFakeSource } from '../operator/admin-api/fake-source.js'
+import { createAdminServer } from '../../../src/operator/admin-api/index.ts'
+import { callCli } from '../../helpers/call-cli.ts'
+import { onCleanup } from '../../helpers/cleanup.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { createFakeSource } from '../operator/admin-api/fake-source.ts'
 
 it('deploys nothing below wire version 10, although a node of 0.12 would take it', async () => {
   const dir = join(await makeTempDir(), 'node')

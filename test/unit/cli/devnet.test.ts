@@ -2,8 +2,8 @@ import { access, chmod, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { type NetworkOptions, openNetwork } from '../../../src/cli/devnet/network.js'
-import { finishCli, startCli } from './run-cli.js'
+import { type NetworkOptions, openNetwork } from '../../../src/cli/devnet/network.ts'
+import { finishCli, startCli } from './run-cli.ts'
 
 vi.setConfig({ testTimeout: 60_000 })
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { DifferenceReports } from '../../../src/cli/devnet/difference-reports.js'
-import type { NodeProcess } from '../../../src/cli/devnet/node-process.js'
+import { DifferenceReports } from '../../../src/cli/devnet/difference-reports.ts'
+import type { NodeProcess } from '../../../src/cli/devnet/node-process.ts'
 
 it('names what the machine lacks once results differ, and offers one validator', () => {
   const shown: string[] = []

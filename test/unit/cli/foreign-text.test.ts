@@ -1,18 +1,18 @@
 import { Command } from 'commander'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { addJoinCommand } from '../../../src/cli/commands/join.js'
-import { submitApproval } from '../../../src/cli/operator/approvals.js'
-import type { JoinOptions } from '../../../src/node/index.js'
-import { AdminError, adminPost } from '../../../src/operator/admin-api/index.js'
+import { addJoinCommand } from '../../../src/cli/commands/join.ts'
+import { submitApproval } from '../../../src/cli/operator/approvals.ts'
+import type { JoinOptions } from '../../../src/node/index.ts'
+import { AdminError, adminPost } from '../../../src/operator/admin-api/index.ts'
 
 const CLEAR_SCREEN = '\x1b[2J'
 
-vi.mock('../../../src/operator/admin-api/index.js', async (original) => ({
+vi.mock('../../../src/operator/admin-api/index.ts', async (original) => ({
   ...(await original<object>()),
   adminPost: vi.fn()
 }))
-vi.mock('../../../src/cli/options.js', async (original) => ({ ...(await original<object>()), requireContractDir() {} }))
-vi.mock('../../../src/cli/operator/node-api.js', () => ({
+vi.mock('../../../src/cli/options.ts', async (original) => ({ ...(await original<object>()), requireContractDir() {} }))
+vi.mock('../../../src/cli/operator/node-api.ts', () => ({
   loadNode: async () => ({
     async prepareJoin({ onStep }: JoinOptions) {
       onStep(CLEAR_SCREEN)

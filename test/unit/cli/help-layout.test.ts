@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { expect, it } from 'vitest'
-import { COMMAND_GROUPS, OPTION_GROUPS } from '../../../src/cli/start/help-layout.js'
-import { createProgram } from '../../../src/cli/start/program.js'
+import { COMMAND_GROUPS, OPTION_GROUPS } from '../../../src/cli/start/help-layout.ts'
+import { createProgram } from '../../../src/cli/start/program.ts'
 
 const program = await createProgram()
 

@@ -1,8 +1,8 @@
 import { mkdir, symlink, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
-import { prepareProgram } from '../../../src/cli/project/prepare.js'
-import { makeTempDir } from '../../helpers/cluster.js'
+import { prepareProgram } from '../../../src/cli/project/prepare.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
 
 const WITH_LIBRARY = '// state/kv, must start this contract: try'
 

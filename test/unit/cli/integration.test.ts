@@ -1,14 +1,14 @@
 import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
-import { WEBHOOKS_META } from '../../../src/base/model/webhook.js'
-import { contractPaths, createContractDir } from '../../../src/config/index.js'
-import type { IssuedIntegration } from '../../../src/operator/admin-api/integrations.js'
-import { writeStored } from '../../../src/storage/ledger/stored-json.js'
-import { IntegrationStore } from '../../../src/users/integrations/store.js'
-import { callCli, callJson } from '../../helpers/call-cli.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { openNewNode } from '../../integration/operator/backup/stopped-node.js'
+import { WEBHOOKS_META } from '../../../src/base/model/webhook.ts'
+import { contractPaths, createContractDir } from '../../../src/config/index.ts'
+import type { IssuedIntegration } from '../../../src/operator/admin-api/integrations.ts'
+import { writeStored } from '../../../src/storage/ledger/stored-json.ts'
+import { IntegrationStore } from '../../../src/users/integrations/store.ts'
+import { callCli, callJson } from '../../helpers/call-cli.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { openNewNode } from '../../integration/operator/backup/stopped-node.ts'
 
 const WEBHOOK = ['--webhook', 'https://erp.example/SECRET?SECRET', '--topic', 'orders/*']
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { chooseOwnAddresses } from '../../../src/cli/operator/invitation-addresses.js'
+import { chooseOwnAddresses } from '../../../src/cli/operator/invitation-addresses.ts'
 
 const [V4, V6] = ['/ip4/203.0.113.1/tcp/1', '/ip6/2001:db8::1/tcp/1']
 const [LAN, LOCAL] = ['/ip4/10.0.0.1/tcp/1', '/ip4/127.0.0.1/tcp/1']

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { type OnProgress, withProgress } from '../../../src/cli/operator/long-task.js'
+import { type OnProgress, withProgress } from '../../../src/cli/operator/long-task.ts'
 
 type Options = Parameters<typeof withProgress>[0]
 

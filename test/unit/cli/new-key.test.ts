@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { adviseOnKey } from '../../../src/cli/operator/new-key.js'
+import { adviseOnKey } from '../../../src/cli/operator/new-key.ts'
 
 const [OLD, NEW] = ['aa'.repeat(32), 'bb'.repeat(32)]
 const unlOf = (size: number) => [OLD, ...Array.from({ length: size - 1 }, (_, index) => `${index}`.repeat(64))]

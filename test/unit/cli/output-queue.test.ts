@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { OutputQueue } from '../../../src/cli/terminal/output-queue.js'
+import { OutputQueue } from '../../../src/cli/terminal/output-queue.ts'
 
 it('output that nobody reads keeps its newest 4 MiB in order, and says how much it lost', async () => {
   let resume = (): void => {}

@@ -2,20 +2,20 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { EXIT } from '../../../src/cli/errors.js'
-import { formatInvitation, parseInvitation } from '../../../src/cli/operator/invitation-line.js'
-import { nodeAddress } from '../../../src/cli/options.js'
-import { readHex32 } from '../../../src/cli/terminal/pasted.js'
-import { createContractDir } from '../../../src/config/index.js'
+import { EXIT } from '../../../src/cli/errors.ts'
+import { formatInvitation, parseInvitation } from '../../../src/cli/operator/invitation-line.ts'
+import { nodeAddress } from '../../../src/cli/options.ts'
+import { readHex32 } from '../../../src/cli/terminal/pasted.ts'
+import { createContractDir } from '../../../src/config/index.ts'
 import {
   AdminError,
   type AdminSource,
   type ApprovalRequest,
   createAdminServer
-} from '../../../src/operator/admin-api/index.js'
-import { callCli } from '../../helpers/call-cli.js'
-import { quickDir } from '../../helpers/quick-dir.js'
-import { CONFIG, createFakeSource, HASH, KEY } from '../operator/admin-api/fake-source.js'
+} from '../../../src/operator/admin-api/index.ts'
+import { callCli } from '../../helpers/call-cli.ts'
+import { quickDir } from '../../helpers/quick-dir.ts'
+import { CONFIG, createFakeSource, HASH, KEY } from '../operator/admin-api/fake-source.ts'
 
 const LINE = formatInvitation({
   networkId: HASH,

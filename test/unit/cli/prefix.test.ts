@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { completePrefix, readPrefix } from '../../../src/cli/terminal/prefix.js'
+import { completePrefix, readPrefix } from '../../../src/cli/terminal/prefix.ts'
 
 const [A, B] = ['abcdef1', 'abcdef2'].map((start) => start.padEnd(64, '0')) as [string, string]
 const NAMES = { kind: 'key', shownBy: 'hp-p2p unl ls' }

@@ -1,5 +1,5 @@
 import { afterEach, expect, it, vi } from 'vitest'
-import { openPrompt } from '../../../src/cli/terminal/lines.js'
+import { openPrompt } from '../../../src/cli/terminal/lines.ts'
 
 afterEach(() => {
   vi.restoreAllMocks()

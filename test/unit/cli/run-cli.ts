@@ -25,7 +25,7 @@ export async function runCli(args: string[], input = ''): Promise<CliResult> {
 
 /** Runs a command inside this process. The commands are loaded only for the test files that call them. */
 export async function callCli(args: string[]): Promise<CliResult> {
-  const { code, stdout, stderr } = await (await import('../../helpers/call-cli.js')).callCli(args)
+  const { code, stdout, stderr } = await (await import('../../helpers/call-cli.ts')).callCli(args)
   return { code, out: stdout, err: stderr }
 }
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { createProgram, MODULES } from '../../../src/cli/start/program.js'
+import { createProgram, MODULES } from '../../../src/cli/start/program.ts'
 
 const WHOLE = await createProgram()
 const FREQUENT = MODULES.flatMap(([, ...frequent]) => frequent)

@@ -1,10 +1,10 @@
 import { EventEmitter } from 'node:events'
 import { Readable } from 'node:stream'
 import { describe, expect, it, vi } from 'vitest'
-import { inputIdOf } from '../../../src/base/codec/input-id.js'
-import { sendLines, sendOneByOne } from '../../../src/cli/terminal/lines.js'
-import { type Answer, UserSession } from '../../../src/cli/user/session.js'
-import { type HotPocketClient, HotPocketClientError } from '../../../src/client/node.js'
+import { inputIdOf } from '../../../src/base/codec/input-id.ts'
+import { sendLines, sendOneByOne } from '../../../src/cli/terminal/lines.ts'
+import { type Answer, UserSession } from '../../../src/cli/user/session.ts'
+import { type HotPocketClient, HotPocketClientError } from '../../../src/client/node.ts'
 
 const KEY = 'ab'.repeat(32)
 const CHALLENGE = 'cd'.repeat(32)

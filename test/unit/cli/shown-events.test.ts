@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest'
-import { ShownEvents } from '../../../src/cli/project/shown-events.js'
-import type { HotPocketClient } from '../../../src/client/node.js'
+import { ShownEvents } from '../../../src/cli/project/shown-events.ts'
+import type { HotPocketClient } from '../../../src/client/node.ts'
 
 it('dev shows only the topic of an event without a value', async () => {
   const subscribe = async () => [null, 0].map((value) => ({ topic: 'members', value }))

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { warnIfUnsignedRefused } from '../../../src/cli/operator/signed-only.js'
+import { warnIfUnsignedRefused } from '../../../src/cli/operator/signed-only.ts'
 
 const INVITING = ['onetimeusers=true']
 

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { SpareCopies } from '../../../src/cli/debug/check/spare-copies.js'
+import { SpareCopies } from '../../../src/cli/debug/check/spare-copies.ts'
 
 it('copies a program again only if its files have changed, and passes on nothing that was added', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'spare-'))

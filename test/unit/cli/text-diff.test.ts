@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import { describeChanges } from '../../../src/cli/deploy/changes.js'
-import { describeTextChanges, type ProgramOnDisk } from '../../../src/cli/deploy/text-diff.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { writeTree } from '../../helpers/trees.js'
+import { describeChanges } from '../../../src/cli/deploy/changes.ts'
+import { describeTextChanges, type ProgramOnDisk } from '../../../src/cli/deploy/text-diff.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { writeTree } from '../../helpers/trees.ts'
 
 async function programOf(tree: Record<string, string>): Promise<ProgramOnDisk> {
   const files = Object.entries(tree).map(([name, text]) => ({

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { adviseOn } from '../../../src/cli/user/tickets.js'
+import { adviseOn } from '../../../src/cli/user/tickets.ts'
 
 it('gives a long ticket itself if no file can hold it', async () => {
   vi.stubEnv('TMPDIR', '/dev/null/none')

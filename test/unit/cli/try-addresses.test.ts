@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { tryAddresses } from '../../../src/cli/operator/try-addresses.js'
-import { NetworkError } from '../../../src/network/errors.js'
+import { tryAddresses } from '../../../src/cli/operator/try-addresses.ts'
+import { NetworkError } from '../../../src/network/errors.ts'
 
 async function attempt(address: string): Promise<string> {
   if (address === 'good') return address

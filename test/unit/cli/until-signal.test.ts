@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { untilSignal } from '../../../src/cli/operator/long-task.js'
+import { untilSignal } from '../../../src/cli/operator/long-task.ts'
 
 it.each(['SIGINT', 'SIGTERM', 'SIGHUP'] as const)(
   '%s, however often, ends a long work no sooner than it has cleaned up',

@@ -1,10 +1,10 @@
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { joiningPath, WaitingKey } from '../../../src/config/index.js'
-import { callCli } from '../../helpers/call-cli.js'
-import { makeTempDir } from '../../helpers/cluster.js'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import { joiningPath, WaitingKey } from '../../../src/config/index.ts'
+import { callCli } from '../../helpers/call-cli.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
 
 it.for(['status', 'id', 'run'])('`%s` shows the key of a node that waits', { timeout: 60_000 }, async (command) => {
   const dir = join(await makeTempDir(), 'node')

@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { runInNewContext } from 'node:vm'
 import { buildSync } from 'esbuild'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { PACKAGE_DIR } from '../../../src/base/util/package.js'
-import { HotPocketClientError } from '../../../src/client/errors.js'
+import { PACKAGE_DIR } from '../../../src/base/util/package.ts'
+import { HotPocketClientError } from '../../../src/client/errors.ts'
 
 type Send = (options: { onTicket(ticket: string): void }) => Promise<unknown>
 interface Actions {

@@ -1,11 +1,11 @@
 // The client's download against the contract library's own encoding. test/long/client/verified-reads.test.ts has real nodes.
 import { randomBytes } from 'node:crypto'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { HotPocketClientError } from '../../../src/client/errors.js'
-import { type DownloadOptions, download } from '../../../src/client/files/download.js'
-import { encodeLine } from '../../../src/client/frames.js'
-import { FileAnswer } from '../../../src/sdk/node/file-answer.js'
-import { encodeFileOfRead, openPartQuestion } from '../../../src/sdk/node/file-parts.js'
+import { HotPocketClientError } from '../../../src/client/errors.ts'
+import { type DownloadOptions, download } from '../../../src/client/files/download.ts'
+import { encodeLine } from '../../../src/client/frames.ts'
+import { FileAnswer } from '../../../src/sdk/node/file-answer.ts'
+import { encodeFileOfRead, openPartQuestion } from '../../../src/sdk/node/file-parts.ts'
 
 const KIB = 1024
 const BYTES = randomBytes(300 * KIB)

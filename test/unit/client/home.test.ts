@@ -1,5 +1,5 @@
 import { afterEach, expect, it, vi } from 'vitest'
-import { findHome } from '../../../src/client/page/home.js'
+import { findHome } from '../../../src/client/page/home.ts'
 
 const [NORTH, SOUTH] = ['https://north.example', 'https://south.example']
 

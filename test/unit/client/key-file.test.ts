@@ -2,8 +2,8 @@ import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, s
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { createKeyPair, isKeyPair } from '../../../src/base/crypto/index.js'
-import { loadOrCreateKeyFile } from '../../../src/client/node.js'
+import { createKeyPair, isKeyPair } from '../../../src/base/crypto/index.ts'
+import { loadOrCreateKeyFile } from '../../../src/client/node.ts'
 
 let dir = ''
 let path = ''

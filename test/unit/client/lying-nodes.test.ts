@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest'
 import { WebSocket } from 'ws'
-import { decodeRequestBatch } from '../../../src/base/codec/request-batch.js'
-import type { Outcome } from '../../../src/users/requests/types.js'
-import { SIGNERS } from '../storage/ledger/chain.js'
-import { configOf, PaperNetwork } from '../users/requests/rig.js'
-import { connect, PaperNodes, silence } from './paper-nodes.js'
+import { decodeRequestBatch } from '../../../src/base/codec/request-batch.ts'
+import type { Outcome } from '../../../src/users/requests/types.ts'
+import { SIGNERS } from '../storage/ledger/chain.ts'
+import { configOf, PaperNetwork } from '../users/requests/rig.ts'
+import { connect, PaperNodes, silence } from './paper-nodes.ts'
 
 const HOUR_MS = 3_600_000
 const FORGOTTEN: Outcome = { status: 'unknown', code: 'forgotten', reason: 'it is too long ago' }

@@ -1,7 +1,7 @@
 /** What Chromium's virtual authenticator cannot show. test/long/guides/web-deployment.test.ts runs the real browser. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { createKeyPair } from '../../../src/base/crypto/keys.js'
-import { fromPasskey } from '../../../src/client/node.js'
+import { createKeyPair } from '../../../src/base/crypto/keys.ts'
+import { fromPasskey } from '../../../src/client/node.ts'
 
 const SEED = Uint8Array.from({ length: 32 }, (_, at) => at)
 const { publicKey } = createKeyPair(SEED)

@@ -1,12 +1,12 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { HotPocketClientError } from '../../../src/client/errors.js'
-import { Reader } from '../../../src/client/reading.js'
-import { PendingReads } from '../../../src/client/reads.js'
-import type { InDoubtBatches } from '../../../src/client/signed/in-doubt-batches.js'
-import { Transfers } from '../../../src/client/transfers.js'
-import { withDeadline } from '../../../src/client/waiting.js'
-import type { WebSocketLike } from '../../../src/client/web-socket.js'
-import { encodeReadAnswer, HEAD_BYTES } from '../../../src/users/websocket/reads.js'
+import { HotPocketClientError } from '../../../src/client/errors.ts'
+import { Reader } from '../../../src/client/reading.ts'
+import { PendingReads } from '../../../src/client/reads.ts'
+import type { InDoubtBatches } from '../../../src/client/signed/in-doubt-batches.ts'
+import { Transfers } from '../../../src/client/transfers.ts'
+import { withDeadline } from '../../../src/client/waiting.ts'
+import type { WebSocketLike } from '../../../src/client/web-socket.ts'
+import { encodeReadAnswer, HEAD_BYTES } from '../../../src/users/websocket/reads.ts'
 
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { wordlist } from '@scure/bip39/wordlists/english.js'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { createKeyPair } from '../../../src/base/crypto/keys.js'
+import { createKeyPair } from '../../../src/base/crypto/keys.ts'
 import {
   formerStoredKeys,
   fromRecoveryPhrase,
@@ -9,7 +9,7 @@ import {
   loadOrCreateStoredKey,
   storeKey,
   toRecoveryPhrase
-} from '../../../src/client/node.js'
+} from '../../../src/client/node.ts'
 
 const keyOf = (name: string) => createKeyPair(createHash('sha256').update(name).digest())
 const hexOf = ({ secretKey }: KeyPair) => Buffer.from(secretKey).toString('hex')

@@ -1,12 +1,12 @@
 import fc from 'fast-check'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { encodeFrame, type Frame, splitFrames } from '../../../src/base/codec/frames.js'
-import { inputIdOf } from '../../../src/base/codec/input-id.js'
-import { type ClientOptions, HotPocketClient, QuorumClient, type WebSocketLike } from '../../../src/client/node.js'
-import { PendingReads } from '../../../src/client/reads.js'
-import type { UserServer } from '../../../src/users/server/user-server.js'
-import { waitUntil } from '../../helpers/wait.js'
-import { startServer } from '../users/helpers.js'
+import { encodeFrame, type Frame, splitFrames } from '../../../src/base/codec/frames.ts'
+import { inputIdOf } from '../../../src/base/codec/input-id.ts'
+import { type ClientOptions, HotPocketClient, QuorumClient, type WebSocketLike } from '../../../src/client/node.ts'
+import { PendingReads } from '../../../src/client/reads.ts'
+import type { UserServer } from '../../../src/users/server/user-server.ts'
+import { waitUntil } from '../../helpers/wait.ts'
+import { startServer } from '../users/helpers.ts'
 
 type Contract = (request: Frame, user: string, content: Uint8Array) => string | undefined
 

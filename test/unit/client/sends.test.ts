@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { type ClientOptions, HotPocketClient, type SubscribeOptions, webKeyTools } from '../../../src/client/node.js'
-import { waitUntil } from '../../helpers/wait.js'
-import { connect, PaperNodes, silence } from './paper-nodes.js'
+import { type ClientOptions, HotPocketClient, type SubscribeOptions, webKeyTools } from '../../../src/client/node.ts'
+import { waitUntil } from '../../helpers/wait.ts'
+import { connect, PaperNodes, silence } from './paper-nodes.ts'
 
 const until = (condition: () => boolean) => waitUntil('the client', condition, { everyMs: 1 })
 

@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { encodeReport, PIECE_BYTES, REPORT } from '../../../src/base/codec/transfers.js'
-import { SentBytes } from '../../../src/client/sent-bytes.js'
-import { lifeOf } from '../../../src/client/signed/request.js'
-import { MALFORMED, Transfers } from '../../../src/client/transfers.js'
-import { type CallOptions, withDeadline } from '../../../src/client/waiting.js'
+import { encodeReport, PIECE_BYTES, REPORT } from '../../../src/base/codec/transfers.ts'
+import { SentBytes } from '../../../src/client/sent-bytes.ts'
+import { lifeOf } from '../../../src/client/signed/request.ts'
+import { MALFORMED, Transfers } from '../../../src/client/transfers.ts'
+import { type CallOptions, withDeadline } from '../../../src/client/waiting.ts'
 
 const TAG = new Uint8Array(16).fill(7)
 const report = (status: number, count: number, tag = TAG) => encodeReport(tag, status, count).buffer

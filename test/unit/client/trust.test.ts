@@ -1,31 +1,31 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { WebSocket } from 'ws'
-import { openBatch } from '../../../src/base/codec/index.js'
-import { decodeRequestBatch } from '../../../src/base/codec/request-batch.js'
-import { taggedHash } from '../../../src/base/crypto/index.js'
+import { openBatch } from '../../../src/base/codec/index.ts'
+import { decodeRequestBatch } from '../../../src/base/codec/request-batch.ts'
+import { taggedHash } from '../../../src/base/crypto/index.ts'
 import {
   ANSWER_DOMAIN,
   type ConfirmationHead,
   QUESTION_AT,
   QUESTION_DOMAIN,
   statementBytes
-} from '../../../src/base/model/confirmation.js'
-import { formatNetworkId, prefixOf } from '../../../src/base/model/network-id.js'
-import { CLOCK_ID, signedBytesOf } from '../../../src/base/model/no-effect-proof.js'
+} from '../../../src/base/model/confirmation.ts'
+import { formatNetworkId, prefixOf } from '../../../src/base/model/network-id.ts'
+import { CLOCK_ID, signedBytesOf } from '../../../src/base/model/no-effect-proof.ts'
 import {
   type ClientOptions,
   type HotPocketClient,
   QuorumClient,
   type SubscribeOptions
-} from '../../../src/client/node.js'
-import { findWeakestSigners } from '../../../src/client/receipts/trust.js'
-import { refusalOf } from '../../../src/users/confirm/service/answer-signer.js'
-import { LedgerProofs } from '../../../src/users/requests/service/ledger-proofs.js'
-import { encodeNotice } from '../../../src/users/websocket/protocol.js'
-import { SIGNERS } from '../storage/ledger/chain.js'
-import { type Cheat, Site } from '../users/confirm/rig.js'
-import { configOf, PaperNetwork } from '../users/requests/rig.js'
-import { BUSY, type Carry, connect } from './paper-nodes.js'
+} from '../../../src/client/node.ts'
+import { findWeakestSigners } from '../../../src/client/receipts/trust.ts'
+import { refusalOf } from '../../../src/users/confirm/service/answer-signer.ts'
+import { LedgerProofs } from '../../../src/users/requests/service/ledger-proofs.ts'
+import { encodeNotice } from '../../../src/users/websocket/protocol.ts'
+import { SIGNERS } from '../storage/ledger/chain.ts'
+import { type Cheat, Site } from '../users/confirm/rig.ts'
+import { configOf, PaperNetwork } from '../users/requests/rig.ts'
+import { BUSY, type Carry, connect } from './paper-nodes.ts'
 
 const LIE = 'pay EUR 900'
 const DEAD_URL = 'ws://127.0.0.1:1'

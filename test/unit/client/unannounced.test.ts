@@ -3,9 +3,9 @@ import { readFileSync } from 'node:fs'
 import { compileFunction } from 'node:vm'
 import { transformSync } from 'esbuild'
 import { afterEach, expect, it, vi } from 'vitest'
-import { HotPocketClientError } from '../../../src/client/errors.js'
-import { LiveOffice } from '../../helpers/live-office.js'
-import { Random } from '../../sim/random.js'
+import { HotPocketClientError } from '../../../src/client/errors.ts'
+import { LiveOffice } from '../../helpers/live-office.ts'
+import { Random } from '../../sim/random.ts'
 
 const ADA = 'a'.repeat(64)
 

@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto'
 import { expect, it } from 'vitest'
-import { decodeRequestBatch } from '../../../src/base/codec/request-batch.js'
-import { CallLine } from '../../../src/client/calls/line.js'
-import { type ClientErrorCode, HotPocketClientError, withTicket } from '../../../src/client/errors.js'
-import { Uploader } from '../../../src/client/files/uploader.js'
-import { type Carry, connect, PaperNodes, silence } from './paper-nodes.js'
+import { decodeRequestBatch } from '../../../src/base/codec/request-batch.ts'
+import { CallLine } from '../../../src/client/calls/line.ts'
+import { type ClientErrorCode, HotPocketClientError, withTicket } from '../../../src/client/errors.ts'
+import { Uploader } from '../../../src/client/files/uploader.ts'
+import { type Carry, connect, PaperNodes, silence } from './paper-nodes.ts'
 
 const FILE = new Uint8Array(10)
 const certain = (code: ClientErrorCode, message: string = code) => new HotPocketClientError(code, message)

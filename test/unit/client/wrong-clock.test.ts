@@ -1,13 +1,13 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { decodeRequestBatch } from '../../../src/base/codec/request-batch.js'
-import { CLOCK_ID, signedBytesOf, type TimeProof } from '../../../src/base/model/no-effect-proof.js'
-import { HotPocketClient, QuorumClient } from '../../../src/client/node.js'
-import { CLOCK_LIMITS } from '../../../src/client/signed/proven-clock.js'
-import { LedgerProofs } from '../../../src/users/requests/service/ledger-proofs.js'
-import type { Submission } from '../../../src/users/requests/types.js'
-import { SIGNERS } from '../storage/ledger/chain.js'
-import { configOf, PaperNetwork } from '../users/requests/rig.js'
-import { connect, PaperNodes, silence } from './paper-nodes.js'
+import { decodeRequestBatch } from '../../../src/base/codec/request-batch.ts'
+import { CLOCK_ID, signedBytesOf, type TimeProof } from '../../../src/base/model/no-effect-proof.ts'
+import { HotPocketClient, QuorumClient } from '../../../src/client/node.ts'
+import { CLOCK_LIMITS } from '../../../src/client/signed/proven-clock.ts'
+import { LedgerProofs } from '../../../src/users/requests/service/ledger-proofs.ts'
+import type { Submission } from '../../../src/users/requests/types.ts'
+import { SIGNERS } from '../storage/ledger/chain.ts'
+import { configOf, PaperNetwork } from '../users/requests/rig.ts'
+import { connect, PaperNodes, silence } from './paper-nodes.ts'
 
 const LAG_MS = 600_000
 const LIFE_MS = 45_000

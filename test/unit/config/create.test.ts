@@ -2,8 +2,8 @@ import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { ConfigError, createContractDir, loadConfig, replaceKey } from '../../../src/config/index.js'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import { ConfigError, createContractDir, loadConfig, replaceKey } from '../../../src/config/index.ts'
 
 let base: string
 let dir: string

@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterEach, describe, expect, it } from 'vitest'
-import { FOLDER_PAGES, withFolderTables } from '../../../scripts/folder-tables.js'
-import { createConfigSchema } from '../../../scripts/reference/config-schema.js'
-import { WIRE } from '../../../src/base/model/wire.js'
-import { CONFIG_KEY_NAMES, loadConfig, replaceKey } from '../../../src/config/index.js'
+import { FOLDER_PAGES, withFolderTables } from '../../../scripts/folder-tables.ts'
+import { createConfigSchema } from '../../../scripts/reference/config-schema.ts'
+import { WIRE } from '../../../src/base/model/wire.ts'
+import { CONFIG_KEY_NAMES, loadConfig, replaceKey } from '../../../src/config/index.ts'
 
 const CFG = fileURLToPath(new URL('../../../cfg', import.meta.url))
 const DOCS = fileURLToPath(new URL('../../../docs', import.meta.url))

@@ -3,8 +3,8 @@ import { syncBuiltinESMExports } from 'node:module'
 import os from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { createContractDir, loadConfig } from '../../../src/config/index.js'
-import { quickDir } from '../../helpers/quick-dir.js'
+import { createContractDir, loadConfig } from '../../../src/config/index.ts'
+import { quickDir } from '../../helpers/quick-dir.ts'
 
 /** The addresses on which a new node with these keys listens, on a machine whose loopback has this family. */
 async function hostsOf(family: 'IPv4' | 'IPv6', extra = {}): Promise<string[]> {

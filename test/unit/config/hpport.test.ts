@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { createContractDir, loadConfig } from '../../../src/config/index.js'
-import { makeTempDir } from '../../helpers/cluster.js'
+import { createContractDir, loadConfig } from '../../../src/config/index.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
 
 async function portOf(extra: Record<string, unknown>) {
   const dir = join(await makeTempDir(), 'node')

@@ -2,13 +2,13 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir, totalmem } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { shareMemory } from '../../../src/config/contract-memory.js'
-import { createContractDir, loadConfig } from '../../../src/config/index.js'
-import { readMemoryBytes } from '../../../src/config/machine-memory.js'
-import { DEFAULT_LIMITS } from '../../../src/contract/limits.js'
-import { resourceLimits } from '../../../src/contract/process/command.js'
+import { shareMemory } from '../../../src/config/contract-memory.ts'
+import { createContractDir, loadConfig } from '../../../src/config/index.ts'
+import { readMemoryBytes } from '../../../src/config/machine-memory.ts'
+import { DEFAULT_LIMITS } from '../../../src/contract/limits.ts'
+import { resourceLimits } from '../../../src/contract/process/command.ts'
 
-vi.mock('../../../src/config/machine-memory.js', { spy: true })
+vi.mock('../../../src/config/machine-memory.ts', { spy: true })
 
 const MIB = 1024 * 1024
 

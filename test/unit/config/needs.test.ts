@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { DEFAULT_GRANTS, formatNeeds } from '../../../src/config/index.js'
+import { DEFAULT_GRANTS, formatNeeds } from '../../../src/config/index.ts'
 
 it('the advice for a missing path keeps the paths that are granted', () => {
   const grants = { ...DEFAULT_GRANTS, sandboxpaths: ['/opt/old'] }

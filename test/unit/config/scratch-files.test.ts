@@ -2,8 +2,8 @@ import { randomUUID } from 'node:crypto'
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { newScratchPath, removeAbandonedScratch } from '../../../src/config/index.js'
-import { quickDir } from '../../helpers/quick-dir.js'
+import { newScratchPath, removeAbandonedScratch } from '../../../src/config/index.ts'
+import { quickDir } from '../../helpers/quick-dir.ts'
 
 test('a node erases what an interrupted replay has left, or an earlier release’s backup to the standard output', async () => {
   const dir = mkdtempSync(join(quickDir(), 'hp-scratch-'))

@@ -3,7 +3,7 @@ import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { createKeyPair, toHex } from '../../../src/base/crypto/index.js'
+import { createKeyPair, toHex } from '../../../src/base/crypto/index.ts'
 import {
   CONFIG_KEY_NAMES,
   CONFIG_KEYS,
@@ -18,8 +18,8 @@ import {
   useVariables,
   variableOf,
   writeRecoveries
-} from '../../../src/config/index.js'
-import { parseVariable } from '../../../src/config/variables.js'
+} from '../../../src/config/index.ts'
+import { parseVariable } from '../../../src/config/variables.ts'
 
 let root: string
 let dir: string

@@ -1,8 +1,8 @@
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { WIRE } from '../../../src/base/model/wire.js'
-import { agreedKeysOf, createContractDir, loadConfig } from '../../../src/config/index.js'
-import { makeTempDir } from '../../helpers/cluster.js'
+import { WIRE } from '../../../src/base/model/wire.ts'
+import { agreedKeysOf, createContractDir, loadConfig } from '../../../src/config/index.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
 
 async function create(options: { unl?: string[]; extra?: Record<string, unknown> } = {}): Promise<string> {
   const dir = join(await makeTempDir(), 'node')

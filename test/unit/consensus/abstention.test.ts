@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { Abstention, describeAbstention } from '../../../src/consensus/abstention.js'
-import { Validator } from './helpers.js'
+import { Abstention, describeAbstention } from '../../../src/consensus/abstention.ts'
+import { Validator } from './helpers.ts'
 
 const CLOCK_MS = 100_000
 const UNTIL_MS = 60_000

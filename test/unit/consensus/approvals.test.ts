@@ -1,12 +1,12 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { configHashOf } from '../../../src/base/codec/ledger.js'
-import { decodeProposalPayload, encodeProposalPayload, type ProposalPayload } from '../../../src/base/codec/proposal.js'
-import type { ConfigApproval } from '../../../src/base/model/index.js'
-import { applyApprovals, changeConfig, isFulfilled } from '../../../src/consensus/approvals.js'
-import { closeLedger } from '../../../src/consensus/close-ledger.js'
-import * as arbitrary from '../base/codec/arbitraries.js'
-import { hashOf, makeConfig, makeProposal, makeUnl, RESULT, TIP } from './helpers.js'
+import { configHashOf } from '../../../src/base/codec/ledger.ts'
+import { decodeProposalPayload, encodeProposalPayload, type ProposalPayload } from '../../../src/base/codec/proposal.ts'
+import type { ConfigApproval } from '../../../src/base/model/index.ts'
+import { applyApprovals, changeConfig, isFulfilled } from '../../../src/consensus/approvals.ts'
+import { closeLedger } from '../../../src/consensus/close-ledger.ts'
+import * as arbitrary from '../base/codec/arbitraries.ts'
+import { hashOf, makeConfig, makeProposal, makeUnl, RESULT, TIP } from './helpers.ts'
 
 const UNL = makeUnl(4)
 const CONFIG = makeConfig(4)

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
-import type { Attestation, ExecutionResult } from '../../../src/base/model/index.js'
-import { closeLedger, tipOf } from '../../../src/consensus/close-ledger.js'
-import type { ConsensusEvent } from '../../../src/consensus/events.js'
-import { hashOf, makeProposal, makeUnl, RESULT, TIP, typesOf, Validator } from './helpers.js'
+import type { Attestation, ExecutionResult } from '../../../src/base/model/index.ts'
+import { closeLedger, tipOf } from '../../../src/consensus/close-ledger.ts'
+import type { ConsensusEvent } from '../../../src/consensus/events.ts'
+import { hashOf, makeProposal, makeUnl, RESULT, TIP, typesOf, Validator } from './helpers.ts'
 
 const tip = { ...TIP, inputCount: 1 }
 const result = { ...RESULT, outputsRoot: hashOf('answer') }

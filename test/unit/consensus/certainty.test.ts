@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest'
-import { configHashOf, decodeConsensusConfig, encodeConsensusConfig } from '../../../src/base/codec/index.js'
-import type { ConfigApproval, ConsensusConfig } from '../../../src/base/model/index.js'
-import { wireNeededBy } from '../../../src/base/model/wire-needs.js'
-import { certaintyNeeded } from '../../../src/consensus/certainty.js'
-import { closeLedger } from '../../../src/consensus/close-ledger.js'
-import { quorumOf } from '../../../src/consensus/quorum.js'
-import { hashOf, makeConfig, makeProposal, RESULT, TIP } from './helpers.js'
+import { configHashOf, decodeConsensusConfig, encodeConsensusConfig } from '../../../src/base/codec/index.ts'
+import type { ConfigApproval, ConsensusConfig } from '../../../src/base/model/index.ts'
+import { wireNeededBy } from '../../../src/base/model/wire-needs.ts'
+import { certaintyNeeded } from '../../../src/consensus/certainty.ts'
+import { closeLedger } from '../../../src/consensus/close-ledger.ts'
+import { quorumOf } from '../../../src/consensus/quorum.ts'
+import { hashOf, makeConfig, makeProposal, RESULT, TIP } from './helpers.ts'
 
 const configOf = (n: number, threshold = 67, more: Partial<ConsensusConfig> = {}): ConsensusConfig => ({
   ...makeConfig(n, threshold),

@@ -1,12 +1,12 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { EMPTY_OUTPUTS_ROOT } from '../../../src/base/codec/ledger.js'
-import { LIMITS } from '../../../src/base/codec/limits.js'
-import type { ConsensusConfig, Proposal } from '../../../src/base/model/index.js'
-import { closeLedger, tipOf } from '../../../src/consensus/close-ledger.js'
-import { quorumOf, safeFaults } from '../../../src/consensus/quorum.js'
-import { ResultTally } from '../../../src/consensus/result-tally.js'
-import { hashOf, makeConfig, makeProposal, makeUnl, RESULT, TIP } from './helpers.js'
+import { EMPTY_OUTPUTS_ROOT } from '../../../src/base/codec/ledger.ts'
+import { LIMITS } from '../../../src/base/codec/limits.ts'
+import type { ConsensusConfig, Proposal } from '../../../src/base/model/index.ts'
+import { closeLedger, tipOf } from '../../../src/consensus/close-ledger.ts'
+import { quorumOf, safeFaults } from '../../../src/consensus/quorum.ts'
+import { ResultTally } from '../../../src/consensus/result-tally.ts'
+import { hashOf, makeConfig, makeProposal, makeUnl, RESULT, TIP } from './helpers.ts'
 
 const UNL = makeUnl(4)
 

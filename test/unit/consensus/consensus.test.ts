@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
-import type { Candidate, ConsensusConfig, Ledger, VoteSet } from '../../../src/base/model/index.js'
-import { closeLedger, tipOf } from '../../../src/consensus/close-ledger.js'
-import type { ConsensusEffect, Lock } from '../../../src/consensus/events.js'
-import { hashOf, makeConfig, makeProposal, makeUnl, RESULT, TIP, typesOf, Validator } from './helpers.js'
+import type { Candidate, ConsensusConfig, Ledger, VoteSet } from '../../../src/base/model/index.ts'
+import { closeLedger, tipOf } from '../../../src/consensus/close-ledger.ts'
+import type { ConsensusEffect, Lock } from '../../../src/consensus/events.ts'
+import { hashOf, makeConfig, makeProposal, makeUnl, RESULT, TIP, typesOf, Validator } from './helpers.ts'
 
 function voteSetOf(validator: Validator, indices: number[], ledger: Ledger, round: number): VoteSet {
   const signatures = indices.map((index) => ({ validator: validator.unl[index]!, signature: new Uint8Array(64) }))

@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { LIMITS } from '../../../src/base/codec/limits.js'
-import type { ConsensusConfig, Ledger, Proposal } from '../../../src/base/model/index.js'
-import { closeLedger, type LedgerTip, nextTip, tipOf } from '../../../src/consensus/close-ledger.js'
-import { hashOf, makeConfig, makeProposal, makeUnl, TIP } from './helpers.js'
+import { LIMITS } from '../../../src/base/codec/limits.ts'
+import type { ConsensusConfig, Ledger, Proposal } from '../../../src/base/model/index.ts'
+import { closeLedger, type LedgerTip, nextTip, tipOf } from '../../../src/consensus/close-ledger.ts'
+import { hashOf, makeConfig, makeProposal, makeUnl, TIP } from './helpers.ts'
 
 const UNL = makeUnl(4)
 const CONFIG: ConsensusConfig = { ...makeConfig(4), ledgerInputBytes: 100 }

@@ -1,5 +1,5 @@
-import { EMPTY_OUTPUTS_ROOT } from '../../../src/base/codec/ledger.js'
-import { blake3Hex } from '../../../src/base/crypto/index.js'
+import { EMPTY_OUTPUTS_ROOT } from '../../../src/base/codec/ledger.ts'
+import { blake3Hex } from '../../../src/base/crypto/index.ts'
 import type {
   ConsensusConfig,
   ExecutionResult,
@@ -7,12 +7,12 @@ import type {
   Proposal,
   PublicKey,
   Vote
-} from '../../../src/base/model/index.js'
-import type { AbstentionReason } from '../../../src/consensus/abstention.js'
-import { closeLedger, type LedgerTip } from '../../../src/consensus/close-ledger.js'
-import { Consensus } from '../../../src/consensus/consensus.js'
-import { dedupLogAt } from '../../../src/consensus/dedup-log.js'
-import type { ConsensusEffect, ConsensusEvent, Journaled, TimerKind } from '../../../src/consensus/events.js'
+} from '../../../src/base/model/index.ts'
+import type { AbstentionReason } from '../../../src/consensus/abstention.ts'
+import { closeLedger, type LedgerTip } from '../../../src/consensus/close-ledger.ts'
+import { Consensus } from '../../../src/consensus/consensus.ts'
+import { dedupLogAt } from '../../../src/consensus/dedup-log.ts'
+import type { ConsensusEffect, ConsensusEvent, Journaled, TimerKind } from '../../../src/consensus/events.ts'
 
 export function hashOf(text: string): string {
   return blake3Hex(Buffer.from(text))

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { closeLedger } from '../../../src/consensus/close-ledger.js'
-import type { ConsensusEffect } from '../../../src/consensus/events.js'
-import { makeProposal, TIP, Validator } from './helpers.js'
+import { closeLedger } from '../../../src/consensus/close-ledger.ts'
+import type { ConsensusEffect } from '../../../src/consensus/events.ts'
+import { makeProposal, TIP, Validator } from './helpers.ts'
 
 const fetchesOf = (effects: ConsensusEffect[]) => effects.filter((effect) => effect.type === 'fetch')
 

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
-import { LIMITS } from '../../../src/base/codec/limits.js'
-import type { ConsensusConfig, LedgerInput } from '../../../src/base/model/index.js'
-import { WIRE } from '../../../src/base/model/wire.js'
-import { type InputRoom, roomBeside } from '../../../src/consensus/input-room.js'
-import { makeConfig } from './helpers.js'
+import { LIMITS } from '../../../src/base/codec/limits.ts'
+import type { ConsensusConfig, LedgerInput } from '../../../src/base/model/index.ts'
+import { WIRE } from '../../../src/base/model/wire.ts'
+import { type InputRoom, roomBeside } from '../../../src/consensus/input-room.ts'
+import { makeConfig } from './helpers.ts'
 
 const MIB = 1024 * 1024
 const CONFIG: ConsensusConfig = { ...makeConfig(4), ledgerInputBytes: 8 * MIB, wireVersion: WIRE.retries }

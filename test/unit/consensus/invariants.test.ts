@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest'
-import type { Ledger, VoteKind, VoteSet } from '../../../src/base/model/index.js'
-import { WIRE } from '../../../src/base/model/wire.js'
-import { closeLedger } from '../../../src/consensus/close-ledger.js'
-import type { ConsensusEffect, Lock } from '../../../src/consensus/events.js'
-import { InvariantError, Invariants, type InvariantsOptions } from '../../../src/consensus/invariants.js'
-import { hashOf, makeConfig, makeProposal, RESULT, TIP } from './helpers.js'
+import type { Ledger, VoteKind, VoteSet } from '../../../src/base/model/index.ts'
+import { WIRE } from '../../../src/base/model/wire.ts'
+import { closeLedger } from '../../../src/consensus/close-ledger.ts'
+import type { ConsensusEffect, Lock } from '../../../src/consensus/events.ts'
+import { InvariantError, Invariants, type InvariantsOptions } from '../../../src/consensus/invariants.ts'
+import { hashOf, makeConfig, makeProposal, RESULT, TIP } from './helpers.ts'
 
 const config = makeConfig(4)
 const { unl } = config

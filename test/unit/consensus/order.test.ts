@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
-import { blake3Hex } from '../../../src/base/crypto/index.js'
-import type { PublicKey } from '../../../src/base/model/index.js'
-import { WIRE } from '../../../src/base/model/wire.js'
-import { closeLedger } from '../../../src/consensus/close-ledger.js'
-import { hashOf, makeConfig, makeProposal, TIP } from './helpers.js'
+import { blake3Hex } from '../../../src/base/crypto/index.ts'
+import type { PublicKey } from '../../../src/base/model/index.ts'
+import { WIRE } from '../../../src/base/model/wire.ts'
+import { closeLedger } from '../../../src/consensus/close-ledger.ts'
+import { hashOf, makeConfig, makeProposal, TIP } from './helpers.ts'
 
 const CONFIG = makeConfig(4)
 const OTHERS = Array.from({ length: 9 }, (_, index) => hashOf(`user ${index}`))

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { liveFaults, quorumOf, safeFaults } from '../../../src/consensus/quorum.js'
+import { liveFaults, quorumOf, safeFaults } from '../../../src/consensus/quorum.ts'
 
 describe('quorum', () => {
   test.each([

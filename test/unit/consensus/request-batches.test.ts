@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
-import { REQUEST_BATCH } from '../../../src/base/codec/index.js'
-import type { ConsensusConfig, Ledger, LedgerInput } from '../../../src/base/model/index.js'
-import { wireNeededBy } from '../../../src/base/model/wire-needs.js'
-import { closeLedger, type LedgerTip, nextTip } from '../../../src/consensus/close-ledger.js'
+import { REQUEST_BATCH } from '../../../src/base/codec/index.ts'
+import type { ConsensusConfig, Ledger, LedgerInput } from '../../../src/base/model/index.ts'
+import { wireNeededBy } from '../../../src/base/model/wire-needs.ts'
+import { closeLedger, type LedgerTip, nextTip } from '../../../src/consensus/close-ledger.ts'
 import {
   coversExpiry,
   DEDUP_LIMITS,
@@ -13,9 +13,9 @@ import {
   isCrowded,
   knowsLiveBatches,
   recordsOf
-} from '../../../src/consensus/dedup-log.js'
-import type { BatchInput } from '../../../src/consensus/request-batches.js'
-import { hashOf, makeConfig, makeProposal, TIP, typesOf, Validator } from './helpers.js'
+} from '../../../src/consensus/dedup-log.ts'
+import type { BatchInput } from '../../../src/consensus/request-batches.ts'
+import { hashOf, makeConfig, makeProposal, TIP, typesOf, Validator } from './helpers.ts'
 
 const CONFIG = makeConfig(4)
 const LIFE = REQUEST_BATCH.lifeMs

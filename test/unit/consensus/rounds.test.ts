@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import type { Ledger, Proposal } from '../../../src/base/model/index.js'
-import type { ConsensusEffect } from '../../../src/consensus/events.js'
-import { hashOf, makeConfig, makeProposal, makeUnl, RESULT, Validator } from './helpers.js'
+import type { Ledger, Proposal } from '../../../src/base/model/index.ts'
+import type { ConsensusEffect } from '../../../src/consensus/events.ts'
+import { hashOf, makeConfig, makeProposal, makeUnl, RESULT, Validator } from './helpers.ts'
 
 /** Validator 0 coordinates this round of ledger 7 among four. */
 const OWN_ROUND = 5

@@ -1,12 +1,12 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { configHashOf, EMPTY_OUTPUTS_ROOT } from '../../../src/base/codec/ledger.js'
-import type { ConfigApproval, ConsensusConfig, ExecutionResult } from '../../../src/base/model/index.js'
-import { WIRE } from '../../../src/base/model/wire.js'
-import { certaintyNeeded } from '../../../src/consensus/certainty.js'
-import { closeLedger, nextTip } from '../../../src/consensus/close-ledger.js'
-import { quorumOf, safeFaults } from '../../../src/consensus/quorum.js'
-import { hashOf, makeConfig, makeProposal, RESULT, TIP } from './helpers.js'
+import { configHashOf, EMPTY_OUTPUTS_ROOT } from '../../../src/base/codec/ledger.ts'
+import type { ConfigApproval, ConsensusConfig, ExecutionResult } from '../../../src/base/model/index.ts'
+import { WIRE } from '../../../src/base/model/wire.ts'
+import { certaintyNeeded } from '../../../src/consensus/certainty.ts'
+import { closeLedger, nextTip } from '../../../src/consensus/close-ledger.ts'
+import { quorumOf, safeFaults } from '../../../src/consensus/quorum.ts'
+import { hashOf, makeConfig, makeProposal, RESULT, TIP } from './helpers.ts'
 
 function hotPocket(n: number, threshold = 67, wireVersion: number = WIRE.separateOutputs): ConsensusConfig {
   return { ...makeConfig(n, threshold), interface: 'hotpocket', wireVersion }

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest'
-import { configHashOf, LIMITS } from '../../../src/base/codec/index.js'
-import type { ConsensusConfig, Ledger, Proposal } from '../../../src/base/model/index.js'
-import { closeLedger, nextTip, tipOf } from '../../../src/consensus/close-ledger.js'
-import { signInput } from '../../helpers/signed-input.js'
-import { makeSigner } from '../engine/replication/forwarding/helpers.js'
-import { hashOf, makeConfig, makeProposal, RESULT, TIP } from './helpers.js'
+import { configHashOf, LIMITS } from '../../../src/base/codec/index.ts'
+import type { ConsensusConfig, Ledger, Proposal } from '../../../src/base/model/index.ts'
+import { closeLedger, nextTip, tipOf } from '../../../src/consensus/close-ledger.ts'
+import { signInput } from '../../helpers/signed-input.ts'
+import { makeSigner } from '../engine/replication/forwarding/helpers.ts'
+import { hashOf, makeConfig, makeProposal, RESULT, TIP } from './helpers.ts'
 
 const WINDOW = LIMITS.forwardLedgers
 const CONFIG: ConsensusConfig = { ...makeConfig(4), interface: 'hotpocket' }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { SlowValidatorDetector, TERM_MAX } from '../../../src/consensus/slow-validator-detector.js'
-import { makeUnl } from './helpers.js'
+import { SlowValidatorDetector, TERM_MAX } from '../../../src/consensus/slow-validator-detector.ts'
+import { makeUnl } from './helpers.ts'
 
 test('each relapse doubles the probation, up to its limit', () => {
   const unl = makeUnl(4)

@@ -5,14 +5,14 @@ import {
   decodeGenesis,
   encodeConsensusConfig,
   encodeGenesis
-} from '../../../src/base/codec/index.js'
-import type { ConfigApproval, ConsensusConfig, ExecutionResult } from '../../../src/base/model/index.js'
-import { WIRE } from '../../../src/base/model/wire.js'
-import { wireNeededBy } from '../../../src/base/model/wire-needs.js'
-import { ORIGINAL_PROGRAM } from '../../../src/consensus/approvals.js'
-import { closeLedger } from '../../../src/consensus/close-ledger.js'
-import { buildRecovery } from '../../../src/storage/ledger/recovery.js'
-import { hashOf, makeConfig, makeProposal, RESULT, TIP, typesOf, Validator } from './helpers.js'
+} from '../../../src/base/codec/index.ts'
+import type { ConfigApproval, ConsensusConfig, ExecutionResult } from '../../../src/base/model/index.ts'
+import { WIRE } from '../../../src/base/model/wire.ts'
+import { wireNeededBy } from '../../../src/base/model/wire-needs.ts'
+import { ORIGINAL_PROGRAM } from '../../../src/consensus/approvals.ts'
+import { closeLedger } from '../../../src/consensus/close-ledger.ts'
+import { buildRecovery } from '../../../src/storage/ledger/recovery.ts'
+import { hashOf, makeConfig, makeProposal, RESULT, TIP, typesOf, Validator } from './helpers.ts'
 
 const [OLD, NEW] = [hashOf('old program'), hashOf('new program')]
 const FIRST: ConsensusConfig = { ...makeConfig(4), wireVersion: WIRE.trials }

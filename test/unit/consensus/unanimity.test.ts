@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import type { Ledger } from '../../../src/base/model/index.js'
-import type { ConsensusEffect } from '../../../src/consensus/events.js'
-import { makeConfig, makeProposal, Validator, type ValidatorOptions } from './helpers.js'
+import type { Ledger } from '../../../src/base/model/index.ts'
+import type { ConsensusEffect } from '../../../src/consensus/events.ts'
+import { makeConfig, makeProposal, Validator, type ValidatorOptions } from './helpers.ts'
 
 const closeOf = (effects: ConsensusEffect[]) => effects.find((effect) => effect.type === 'close')
 

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino'
 import { expect, it, vi } from 'vitest'
-import { AdapterWarnings } from '../../../src/contract/run/adapter-warnings.js'
+import { AdapterWarnings } from '../../../src/contract/run/adapter-warnings.ts'
 
 it("reports a server that did not start once, with the server's own last lines", () => {
   const warn = vi.fn()

@@ -2,9 +2,9 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { FreeSpaceGuard } from '../../../src/contract/process/free-space.js'
-import { needs } from '../../helpers/needs.js'
-import { canMountDisks, mountSmallDisk, releaseDisk } from '../../helpers/small-disk.js'
+import { FreeSpaceGuard } from '../../../src/contract/process/free-space.ts'
+import { needs } from '../../helpers/needs.ts'
+import { canMountDisks, mountSmallDisk, releaseDisk } from '../../helpers/small-disk.ts'
 
 const MB = 1024 * 1024
 

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
-import { encodeExecution } from '../../../src/contract/resident/frames.js'
-import type { Execution } from '../../../src/contract/types.js'
-import { makeExecution, NODE } from './helpers.js'
+import { encodeExecution } from '../../../src/contract/resident/frames.ts'
+import type { Execution } from '../../../src/contract/types.ts'
+import { makeExecution, NODE } from './helpers.ts'
 
 it('gives the length of the frame "ledger" in bytes, also if it names a file that is not ASCII', () => {
   const changed: Execution['changed'] = { since: '', blocks: [['bücher.sqlite', [0]]] }

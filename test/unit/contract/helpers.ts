@@ -14,7 +14,7 @@ import {
   type ExecutionOutcome,
   type RunnerOptions,
   type SandboxMode
-} from '../../../src/contract/index.js'
+} from '../../../src/contract/index.ts'
 
 export const fixture = (name: string) => fileURLToPath(new URL(`../../fixtures/contracts/${name}`, import.meta.url))
 export const example = (path: string) => fileURLToPath(new URL(`../../../examples/${path}`, import.meta.url))

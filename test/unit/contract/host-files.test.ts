@@ -4,10 +4,10 @@ import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { watchPath } from '../../../src/base/system/path-watch.js'
-import { HostFiles } from '../../../src/contract/sandbox/host-files.js'
-import { needs } from '../../helpers/needs.js'
-import { makeDir } from './helpers.js'
+import { watchPath } from '../../../src/base/system/path-watch.ts'
+import { HostFiles } from '../../../src/contract/sandbox/host-files.ts'
+import { needs } from '../../helpers/needs.ts'
+import { makeDir } from './helpers.ts'
 
 const WATCHES = needs(
   'readable directories of ext4, XFS or Btrfs on the way to TMPDIR',

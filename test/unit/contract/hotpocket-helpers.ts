@@ -1,12 +1,12 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pino } from 'pino'
-import { CONFIG_RANGES, splitOutput } from '../../../src/base/codec/index.js'
-import type { ConfigNumber, ConsensusConfig } from '../../../src/base/model/index.js'
-import { applyPatch } from '../../../src/contract/hotpocket/patch.js'
-import type { ExecutionOutcome } from '../../../src/contract/index.js'
-import { installScriptContract } from '../../helpers/hotpocket-script.js'
-import { makeDir, makeExecution, makeRunner, NODE, type TestOptions } from './helpers.js'
+import { CONFIG_RANGES, splitOutput } from '../../../src/base/codec/index.ts'
+import type { ConfigNumber, ConsensusConfig } from '../../../src/base/model/index.ts'
+import { applyPatch } from '../../../src/contract/hotpocket/patch.ts'
+import type { ExecutionOutcome } from '../../../src/contract/index.ts'
+import { installScriptContract } from '../../helpers/hotpocket-script.ts'
+import { makeDir, makeExecution, makeRunner, NODE, type TestOptions } from './helpers.ts'
 
 const defaults = Object.entries(CONFIG_RANGES).map(([name, range]) => [name, range.default])
 const numbers = Object.fromEntries(defaults) as Record<ConfigNumber, number>

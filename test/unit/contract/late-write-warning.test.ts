@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { expect, it, onTestFinished } from 'vitest'
-import { LateWriteWarning } from '../../../src/contract/run/late-write-warning.js'
-import type { Execution } from '../../../src/contract/types.js'
+import { LateWriteWarning } from '../../../src/contract/run/late-write-warning.ts'
+import type { Execution } from '../../../src/contract/types.ts'
 
 const warningOf = (path: string) => `[adapter] Warning: the server wrote ${path} when it was stopped. Such a write…\n`
 const ledgerOf = (hash: string, fallback?: string) => ({ program: { hash }, config: { fallback } }) as Execution

@@ -3,14 +3,14 @@ import { closeSync, ftruncateSync, openSync, readFileSync, writeFileSync, writeS
 import { join } from 'node:path'
 import koffi from 'koffi'
 import { describe, expect, it } from 'vitest'
-import { type Libc, loadLibc } from '../../../src/base/system/libc.js'
-import { readNativeProgram } from '../../../src/base/system/native-programs.js'
-import { Launcher } from '../../../src/contract/launcher/launcher.js'
-import { DEFAULT_LIMITS } from '../../../src/contract/limits.js'
-import { listChildren, readUsage } from '../../../src/contract/process/process-tree.js'
-import { TempFiles } from '../../../src/contract/temp-files.js'
-import { NEEDS_LINUX } from '../../helpers/needs.js'
-import { isAlive, makeDir, makeExecution, makeRunner, onCleanup, textOf, until } from './helpers.js'
+import { type Libc, loadLibc } from '../../../src/base/system/libc.ts'
+import { readNativeProgram } from '../../../src/base/system/native-programs.ts'
+import { Launcher } from '../../../src/contract/launcher/launcher.ts'
+import { DEFAULT_LIMITS } from '../../../src/contract/limits.ts'
+import { listChildren, readUsage } from '../../../src/contract/process/process-tree.ts'
+import { TempFiles } from '../../../src/contract/temp-files.ts'
+import { NEEDS_LINUX } from '../../helpers/needs.ts'
+import { isAlive, makeDir, makeExecution, makeRunner, onCleanup, textOf, until } from './helpers.ts'
 
 const libc = loadLibc() as Libc
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
-import type { CLibrary } from '../../../src/base/system/libc/binding.js'
-import { type BoundLibc, bindLibc, openLibrary } from '../../../src/base/system/libc.js'
-import { NEEDS_LINUX } from '../../helpers/needs.js'
-import { makeExecution, makeRunner, NODE, textOf } from './helpers.js'
+import type { CLibrary } from '../../../src/base/system/libc/binding.ts'
+import { type BoundLibc, bindLibc, openLibrary } from '../../../src/base/system/libc.ts'
+import { NEEDS_LINUX } from '../../helpers/needs.ts'
+import { makeExecution, makeRunner, NODE, textOf } from './helpers.ts'
 
 const library = openLibrary()
 

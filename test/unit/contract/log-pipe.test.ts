@@ -1,11 +1,11 @@
 import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import type { SandboxMode } from '../../../src/contract/index.js'
-import { NEEDS_LINUX, skipFor } from '../../helpers/needs.js'
-import { findSandboxLack } from '../../helpers/sandbox-lack.js'
-import { makeExecution, makeRunner, type TestOptions } from './helpers.js'
-import { makeNode } from './hotpocket-helpers.js'
+import type { SandboxMode } from '../../../src/contract/index.ts'
+import { NEEDS_LINUX, skipFor } from '../../helpers/needs.ts'
+import { findSandboxLack } from '../../helpers/sandbox-lack.ts'
+import { makeExecution, makeRunner, type TestOptions } from './helpers.ts'
+import { makeNode } from './hotpocket-helpers.ts'
 
 const lack = await findSandboxLack()
 const logOf = (dir: string, stream: string) => readFileSync(join(dir, 'log', `contract.${stream}.log`), 'utf8')

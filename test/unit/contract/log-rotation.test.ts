@@ -12,7 +12,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { LogFile } from '../../../src/contract/log-files.js'
+import { LogFile } from '../../../src/contract/log-files.ts'
 
 let parent: string
 let path: string

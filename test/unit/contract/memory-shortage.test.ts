@@ -1,12 +1,12 @@
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { usesLinux } from '../../../src/base/system/platform.js'
-import { listDescendants, readUsage } from '../../../src/contract/process/process-tree.js'
-import { MINIMAL_LIBC } from '../../helpers/minimal-libc.js'
-import { needs } from '../../helpers/needs.js'
-import { findBestSandbox } from '../../helpers/sandbox-lack.js'
-import { makeDir, makeExecution, makeRunner, textOf, until } from './helpers.js'
+import { usesLinux } from '../../../src/base/system/platform.ts'
+import { listDescendants, readUsage } from '../../../src/contract/process/process-tree.ts'
+import { MINIMAL_LIBC } from '../../helpers/minimal-libc.ts'
+import { needs } from '../../helpers/needs.ts'
+import { findBestSandbox } from '../../helpers/sandbox-lack.ts'
+import { makeDir, makeExecution, makeRunner, textOf, until } from './helpers.ts'
 
 const BEST = await findBestSandbox()
 const HAS_SCORES = usesLinux() && existsSync('/proc/self/oom_score_adj')

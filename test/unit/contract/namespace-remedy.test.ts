@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { adviseOnNamespaces } from '../../../src/contract/sandbox/namespace-remedy.js'
+import { adviseOnNamespaces } from '../../../src/contract/sandbox/namespace-remedy.ts'
 
 const UBUNTU = { 'kernel.apparmor_restrict_unprivileged_userns': '1', 'kernel.unprivileged_userns_clone': '1' }
 const REMEDIES = ['apparmor_parser', 'unprivileged_userns_clone=1', 'max_user_namespaces=', 'seccomp=unconfined']

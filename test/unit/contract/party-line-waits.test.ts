@@ -1,12 +1,12 @@
 import { PassThrough } from 'node:stream'
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
-import { startActiveClock } from '../../../src/base/util/active-clock.js'
-import { DEFAULT_LIMITS as limits } from '../../../src/contract/limits.js'
-import { PartyLine } from '../../../src/contract/party-line/party-line.js'
-import { PartyLineWaits } from '../../../src/contract/party-line/waits.js'
-import type { Processes } from '../../../src/contract/process/process-group.js'
-import { Watchdog } from '../../../src/contract/process/watchdog.js'
-import { keyOf } from './helpers.js'
+import { startActiveClock } from '../../../src/base/util/active-clock.ts'
+import { DEFAULT_LIMITS as limits } from '../../../src/contract/limits.ts'
+import { PartyLine } from '../../../src/contract/party-line/party-line.ts'
+import { PartyLineWaits } from '../../../src/contract/party-line/waits.ts'
+import type { Processes } from '../../../src/contract/process/process-group.ts'
+import { Watchdog } from '../../../src/contract/process/watchdog.ts'
+import { keyOf } from './helpers.ts'
 
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())

@@ -1,11 +1,11 @@
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { agreedKeysOf, createContractDir, loadConfig } from '../../../src/config/index.js'
-import { applyPatch, lowerLimits, patchOf } from '../../../src/contract/hotpocket/patch.js'
-import { DEFAULT_LIMITS } from '../../../src/contract/index.js'
-import { keyOf, makeDir } from './helpers.js'
-import { AGREED } from './hotpocket-helpers.js'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import { agreedKeysOf, createContractDir, loadConfig } from '../../../src/config/index.ts'
+import { applyPatch, lowerLimits, patchOf } from '../../../src/contract/hotpocket/patch.ts'
+import { DEFAULT_LIMITS } from '../../../src/contract/index.ts'
+import { keyOf, makeDir } from './helpers.ts'
+import { AGREED } from './hotpocket-helpers.ts'
 
 const MIB = 1024 * 1024
 const apply = (content: unknown) => applyPatch(AGREED, content).config

@@ -3,8 +3,8 @@ import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { emptyRoom } from '../../../src/contract/run/read-room.js'
-import { writeTree } from '../../helpers/trees.js'
+import { emptyRoom } from '../../../src/contract/run/read-room.ts'
+import { writeTree } from '../../helpers/trees.ts'
 
 it("a read's spooled response outlasts its program for a while", async () => {
   const dir = writeTree(mkdtempSync(join(tmpdir(), 'hp-spool-')), { 'spool/a': '', 'spool/b/c': '', 'room/d': '' })

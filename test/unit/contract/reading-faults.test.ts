@@ -2,14 +2,14 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import type { MessageSocket } from '../../../src/base/system/libc.js'
-import { PACKAGE_DIR } from '../../../src/base/util/package.js'
-import { OutputStreams, type StreamCalls } from '../../../src/contract/hotpocket/output-streams.js'
-import { DEFAULT_LIMITS } from '../../../src/contract/limits.js'
-import { MessageChannel } from '../../../src/contract/party-line/message-channel.js'
-import { AnswerReader } from '../../../src/contract/resident/frames.js'
-import { makeExecution, makeRunner, NODE, textOf } from './helpers.js'
-import { makeContractDir } from './hotpocket-helpers.js'
+import type { MessageSocket } from '../../../src/base/system/libc.ts'
+import { PACKAGE_DIR } from '../../../src/base/util/package.ts'
+import { OutputStreams, type StreamCalls } from '../../../src/contract/hotpocket/output-streams.ts'
+import { DEFAULT_LIMITS } from '../../../src/contract/limits.ts'
+import { MessageChannel } from '../../../src/contract/party-line/message-channel.ts'
+import { AnswerReader } from '../../../src/contract/resident/frames.ts'
+import { makeExecution, makeRunner, NODE, textOf } from './helpers.ts'
+import { makeContractDir } from './hotpocket-helpers.ts'
 
 const FAULT = new RangeError('Array buffer allocation failed')
 

@@ -1,13 +1,13 @@
 import { closeSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { WIRE } from '../../../src/base/model/wire.js'
-import { DEFAULT_LIMITS } from '../../../src/contract/limits.js'
-import type { Processes } from '../../../src/contract/process/process-group.js'
-import { Watchdog } from '../../../src/contract/process/watchdog.js'
-import { budgetOf, RequestClock } from '../../../src/contract/run/marks.js'
-import { TempFiles } from '../../../src/contract/temp-files.js'
-import { makeConfig } from '../consensus/helpers.js'
+import { WIRE } from '../../../src/base/model/wire.ts'
+import { DEFAULT_LIMITS } from '../../../src/contract/limits.ts'
+import type { Processes } from '../../../src/contract/process/process-group.ts'
+import { Watchdog } from '../../../src/contract/process/watchdog.ts'
+import { budgetOf, RequestClock } from '../../../src/contract/run/marks.ts'
+import { TempFiles } from '../../../src/contract/temp-files.ts'
+import { makeConfig } from '../consensus/helpers.ts'
 
 const USER = 'a'.repeat(64)
 const [REQUEST, WAIT, END] = [1, 2, 3]

@@ -3,11 +3,11 @@ import { once } from 'node:events'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { buildEnvironment } from '../../../src/contract/process/command.js'
-import { readUsage } from '../../../src/contract/process/process-tree.js'
-import { RunMarker } from '../../../src/contract/process/run-marker.js'
-import { NEEDS_LINUX } from '../../helpers/needs.js'
-import { isAlive, makeDir, onCleanup, until } from './helpers.js'
+import { buildEnvironment } from '../../../src/contract/process/command.ts'
+import { readUsage } from '../../../src/contract/process/process-tree.ts'
+import { RunMarker } from '../../../src/contract/process/run-marker.ts'
+import { NEEDS_LINUX } from '../../helpers/needs.ts'
+import { isAlive, makeDir, onCleanup, until } from './helpers.ts'
 
 interface Left {
   dir: string

@@ -1,6 +1,6 @@
 import { constants } from 'node:os'
 import { describe, expect, it } from 'vitest'
-import { buildSyscallFilter } from '../../../src/contract/sandbox/seccomp.js'
+import { buildSyscallFilter } from '../../../src/contract/sandbox/seccomp.ts'
 
 const ALLOW = 0x7fff0000
 const KILL = 0x80000000

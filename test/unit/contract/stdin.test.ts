@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { encodeFdList } from '../../../src/contract/fdlist/stdin.js'
+import { encodeFdList } from '../../../src/contract/fdlist/stdin.ts'
 
 it('a search of the standard input finds each key once, and a parser finds the stops', () => {
   const key = 'ab'.repeat(32)

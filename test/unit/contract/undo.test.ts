@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
-import { DEFAULT_LIMITS } from '../../../src/contract/limits.js'
-import { AnswerReader } from '../../../src/contract/resident/frames.js'
-import { executeUndoing } from '../../../src/contract/run/undo.js'
-import type { Execution, ExecutionOutcome } from '../../../src/contract/types.js'
+import { DEFAULT_LIMITS } from '../../../src/contract/limits.ts'
+import { AnswerReader } from '../../../src/contract/resident/frames.ts'
+import { executeUndoing } from '../../../src/contract/run/undo.ts'
+import type { Execution, ExecutionOutcome } from '../../../src/contract/types.ts'
 
 const EXECUTION: Execution = { seq: 1, lcl: 'a', timeMs: 0, unl: [], users: [], continues: true }
 const RUN = { exitCode: 0, signal: null, outputs: [], durationMs: 300, nplMessages: 0, nplBytesSent: 0 }

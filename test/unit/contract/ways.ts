@@ -1,9 +1,9 @@
-import { bindLibc, loadLibc } from '../../../src/base/system/libc.js'
-import { listProcesses } from '../../../src/contract/posix-fallback/ps.js'
-import { modelMacLibrary } from '../../helpers/macos-libc.js'
-import { NEEDS_LINUX, skipFor } from '../../helpers/needs.js'
-import { findSandboxLack } from '../../helpers/sandbox-lack.js'
-import type { TestOptions } from './helpers.js'
+import { bindLibc, loadLibc } from '../../../src/base/system/libc.ts'
+import { listProcesses } from '../../../src/contract/posix-fallback/ps.ts'
+import { modelMacLibrary } from '../../helpers/macos-libc.ts'
+import { NEEDS_LINUX, skipFor } from '../../helpers/needs.ts'
+import { findSandboxLack } from '../../helpers/sandbox-lack.ts'
+import type { TestOptions } from './helpers.ts'
 
 export interface Way {
   name: string

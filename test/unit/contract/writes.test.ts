@@ -2,12 +2,12 @@ import fs from 'node:fs'
 import { join } from 'node:path'
 import fc from 'fast-check'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { DEFAULT_LIMITS } from '../../../src/contract/limits.js'
-import { AnswerReader } from '../../../src/contract/resident/frames.js'
-import { applyWrites, parseWrites, WRITE_LIMITS } from '../../../src/contract/resident/writes.js'
-import type { Pages, Part } from '../../../src/sdk/node/write-ahead-log.js'
-import { encodeWrites } from '../../../src/sdk/node/write-frame.js'
-import { fixture, makeDir, makeExecution, makeRunner } from './helpers.js'
+import { DEFAULT_LIMITS } from '../../../src/contract/limits.ts'
+import { AnswerReader } from '../../../src/contract/resident/frames.ts'
+import { applyWrites, parseWrites, WRITE_LIMITS } from '../../../src/contract/resident/writes.ts'
+import type { Pages, Part } from '../../../src/sdk/node/write-ahead-log.ts'
+import { encodeWrites } from '../../../src/sdk/node/write-frame.ts'
+import { fixture, makeDir, makeExecution, makeRunner } from './helpers.ts'
 
 const joinWrites = (name: string, pages: Pages) =>
   Buffer.concat(Array.from(encodeWrites(name, pages).chunks, (chunk) => Buffer.from(chunk)))

@@ -1,9 +1,9 @@
 import { mkdirSync, realpathSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { skipFor } from '../../helpers/needs.js'
-import { findSandboxLack } from '../../helpers/sandbox-lack.js'
-import { makeDir, makeExecution, makeRunner, textOf } from './helpers.js'
+import { skipFor } from '../../helpers/needs.ts'
+import { findSandboxLack } from '../../helpers/sandbox-lack.ts'
+import { makeDir, makeExecution, makeRunner, textOf } from './helpers.ts'
 
 /** Runs a contract that prints the node's key and a granted file, as far as it sees them. */
 async function peek(wrongPath: (dir: string) => string) {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import type { ConfigApproval, ConsensusConfig } from '../../../src/base/model/index.js'
-import { Approvals } from '../../../src/governance/approvals.js'
+import type { ConfigApproval, ConsensusConfig } from '../../../src/base/model/index.ts'
+import { Approvals } from '../../../src/governance/approvals.ts'
 
 const [A, B, C, D] = ['a', 'b', 'c', 'd'].map((digit) => digit.repeat(64)) as [string, string, string, string]
 const CONFIG: ConsensusConfig = {

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { expect, it, vi } from 'vitest'
-import { createClaim, sendClaim } from '../../../src/governance/join/claims.js'
-import { RequestError } from '../../../src/network/index.js'
+import { createClaim, sendClaim } from '../../../src/governance/join/claims.ts'
+import { RequestError } from '../../../src/network/index.ts'
 
 const KEY = 'ab'.repeat(32)
 

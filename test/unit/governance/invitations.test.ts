@@ -1,12 +1,12 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { formatInvitation, parseInvitation } from '../../../src/cli/operator/invitation-line.js'
-import { Invitations, type InvitationsOptions } from '../../../src/governance/invitations.js'
-import { type ClaimStage, createClaim, encodeClaim, openClaim, saveClaim } from '../../../src/governance/join/claims.js'
-import { seekAdmission } from '../../../src/operator/candidacy.js'
-import type { NodeView } from '../../../src/operator/node-view.js'
-import { ConfigDates } from '../../../src/storage/ledger/config-dates.js'
-import { GENESIS } from '../storage/ledger/chain.js'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import { formatInvitation, parseInvitation } from '../../../src/cli/operator/invitation-line.ts'
+import { Invitations, type InvitationsOptions } from '../../../src/governance/invitations.ts'
+import { type ClaimStage, createClaim, encodeClaim, openClaim, saveClaim } from '../../../src/governance/join/claims.ts'
+import { seekAdmission } from '../../../src/operator/candidacy.ts'
+import type { NodeView } from '../../../src/operator/node-view.ts'
+import { ConfigDates } from '../../../src/storage/ledger/config-dates.ts'
+import { GENESIS } from '../storage/ledger/chain.ts'
 
 const newKey = () => createKeyPair().publicKey
 const [networkId, self, ann, bob] = ['aa'.repeat(32), newKey(), newKey(), newKey()]

@@ -1,11 +1,11 @@
 import { pino } from 'pino'
 import { expect, it, vi } from 'vitest'
-import type { ConsensusConfig } from '../../../src/base/model/index.js'
-import { WIRE } from '../../../src/base/model/wire.js'
-import { WireUpgrade } from '../../../src/governance/wire-upgrade.js'
-import type { PeerInfo } from '../../../src/network/index.js'
-import { checkVersionOverlap, offerTo } from '../../../src/network/peers/versions.js'
-import { GENESIS } from '../storage/ledger/chain.js'
+import type { ConsensusConfig } from '../../../src/base/model/index.ts'
+import { WIRE } from '../../../src/base/model/wire.ts'
+import { WireUpgrade } from '../../../src/governance/wire-upgrade.ts'
+import type { PeerInfo } from '../../../src/network/index.ts'
+import { checkVersionOverlap, offerTo } from '../../../src/network/peers/versions.ts'
+import { GENESIS } from '../storage/ledger/chain.ts'
 
 function createUpgrade(versions: Record<string, number>, more: Partial<ConsensusConfig> = {}) {
   const agreed = { ...GENESIS.config, unl: ['self', 'ann'], ...more }

@@ -1,7 +1,7 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect, it } from 'vitest'
-import { createStopper, raceAbort, withDeadline } from '../../../src/network/wire/deadline.js'
+import { createStopper, raceAbort, withDeadline } from '../../../src/network/wire/deadline.ts'
 
 it('a deadline comes, whatever the garbage collector takes', async () => {
   setFlagsFromString('--expose-gc')

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { chooseEvicted } from '../../../src/network/addresses/eviction.js'
+import { chooseEvicted } from '../../../src/network/addresses/eviction.ts'
 
 const choose = (taken: string[], newcomer: string | null) => chooseEvicted(taken, (remote) => remote, newcomer)
 

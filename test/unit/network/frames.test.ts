@@ -1,11 +1,11 @@
-import '../../helpers/stock-globals.js'
+import '../../helpers/stock-globals.ts'
 import { setImmediate as turn } from 'node:timers/promises'
 import { lpStream } from '@libp2p/utils'
 import { expect, it } from 'vitest'
-import { encodeVarint } from '../../../src/network/wire/chunks.js'
-import { Deadline } from '../../../src/network/wire/deadline.js'
-import { FRAME_MESSAGE, FrameReader, writeFrame } from '../../../src/network/wire/frames.js'
-import { MemoryStream } from '../../helpers/memory-stream.js'
+import { encodeVarint } from '../../../src/network/wire/chunks.ts'
+import { Deadline } from '../../../src/network/wire/deadline.ts'
+import { FRAME_MESSAGE, FrameReader, writeFrame } from '../../../src/network/wire/frames.ts'
+import { MemoryStream } from '../../helpers/memory-stream.ts'
 
 const never = new Deadline(Number.POSITIVE_INFINITY)
 const frameOf = (content: Uint8Array) => Uint8Array.from([...encodeVarint(content.length), ...content])

@@ -1,9 +1,9 @@
 import { encode } from 'it-length-prefixed'
-import '../../helpers/stock-globals.js'
+import '../../helpers/stock-globals.ts'
 import { RPC } from '@libp2p/gossipsub/message'
 import { describe, expect, it } from 'vitest'
-import { splitFrame, withLength } from '../../../src/network/gossip/gossip-frame.js'
-import { varint } from '../../helpers/varint.js'
+import { splitFrame, withLength } from '../../../src/network/gossip/gossip-frame.ts'
+import { varint } from '../../helpers/varint.ts'
 
 const SUBSCRIPTION = 1
 const MESSAGE = 2

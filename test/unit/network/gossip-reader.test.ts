@@ -1,13 +1,13 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect, it } from 'vitest'
-import type { TimeShare } from '../../../src/base/util/rates/time-share.js'
-import { GossipReader, type GossipReaderParts } from '../../../src/network/gossip/gossip-reader.js'
-import { UnreadBudget } from '../../../src/network/gossip/unread.js'
-import type { Peer } from '../../../src/network/peers/link.js'
-import { MemoryStream } from '../../helpers/memory-stream.js'
-import { varint } from '../../helpers/varint.js'
-import { gossipFrame } from './attacker.js'
-import { fakeParts, until } from './helpers.js'
+import type { TimeShare } from '../../../src/base/util/rates/time-share.ts'
+import { GossipReader, type GossipReaderParts } from '../../../src/network/gossip/gossip-reader.ts'
+import { UnreadBudget } from '../../../src/network/gossip/unread.ts'
+import type { Peer } from '../../../src/network/peers/link.ts'
+import { MemoryStream } from '../../helpers/memory-stream.ts'
+import { varint } from '../../helpers/varint.ts'
+import { gossipFrame } from './attacker.ts'
+import { fakeParts, until } from './helpers.ts'
 
 const frameOf = (dataBytes: number): Buffer => gossipFrame('npl', Buffer.alloc(dataBytes))
 const GOOD = frameOf(2)

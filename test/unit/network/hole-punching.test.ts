@@ -1,13 +1,13 @@
-import '../../helpers/stock-globals.js'
+import '../../helpers/stock-globals.ts'
 import { setImmediate as turn } from 'node:timers/promises'
 import { type DCUtRServiceComponents, dcutr } from '@libp2p/dcutr'
 import type { Connection, Startable, Topology } from '@libp2p/interface'
 import { defaultLogger } from '@libp2p/logger'
 import { multiaddr } from '@multiformats/multiaddr'
 import { expect, it } from 'vitest'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { toPeerId } from '../../../src/network/addresses/peer-id.js'
-import { createHolePunching } from '../../../src/network/patches/hole-punching.js'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import { toPeerId } from '../../../src/network/addresses/peer-id.ts'
+import { createHolePunching } from '../../../src/network/patches/hole-punching.ts'
 
 const { publicKey } = createKeyPair()
 

@@ -1,10 +1,10 @@
 import { networkInterfaces } from 'node:os'
 import { describe, expect, it } from 'vitest'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { NetworkError } from '../../../src/network/index.js'
-import { createWebRtc } from '../../../src/network/optional-services.js'
-import { needs } from '../../helpers/needs.js'
-import { startNode, waitReady } from './helpers.js'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import { NetworkError } from '../../../src/network/index.ts'
+import { createWebRtc } from '../../../src/network/optional-services.ts'
+import { needs } from '../../helpers/needs.ts'
+import { startNode, waitReady } from './helpers.ts'
 
 const hasIpv6 = Object.values(networkInterfaces()).some((each) => each?.some(({ address }) => address === '::1'))
 

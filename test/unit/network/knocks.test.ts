@@ -1,5 +1,5 @@
 import { afterEach, expect, it, vi } from 'vitest'
-import { KNOCKS_MAX, Knocks } from '../../../src/network/peers/knocks.js'
+import { KNOCKS_MAX, Knocks } from '../../../src/network/peers/knocks.ts'
 
 const key = (index: number) => index.toString(16).padStart(64, '0')
 const from = (host: number) => `/ip4/11.0.0.${host}/tcp/4000/ws`

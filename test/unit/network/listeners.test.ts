@@ -1,5 +1,5 @@
 /** The faults of libp2p's listeners and connections. half-open.test.ts and names.test.ts show that they are repaired. */
-import '../../helpers/stock-globals.js'
+import '../../helpers/stock-globals.ts'
 import { once } from 'node:events'
 import { createConnection, type Server, Socket } from 'node:net'
 import { type Listener, stop } from '@libp2p/interface'
@@ -10,7 +10,7 @@ import { yamux } from '@libp2p/yamux'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { socketOf } from '../../../src/network/patches/socket.js'
+import { socketOf } from '../../../src/network/patches/socket.ts'
 
 const TCP = '/ip4/127.0.0.1/tcp/0'
 

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { Liveness, type LivenessParts } from '../../../src/network/dialing/liveness.js'
-import type { Peer } from '../../../src/network/peers/link.js'
-import { fakeParts } from './helpers.js'
+import { Liveness, type LivenessParts } from '../../../src/network/dialing/liveness.ts'
+import type { Peer } from '../../../src/network/peers/link.ts'
+import { fakeParts } from './helpers.ts'
 
 it('reports missing validators once no further one connects, however often a known one returns', () => {
   vi.useFakeTimers({ toFake: ['performance'] })

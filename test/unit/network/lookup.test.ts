@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { findInHosts, fullNames, NameResolver } from '../../../src/network/addresses/dns-lookup.js'
+import { findInHosts, fullNames, NameResolver } from '../../../src/network/addresses/dns-lookup.ts'
 
 const IPV4 = 1
 const NO_SUCH_NAME = 3

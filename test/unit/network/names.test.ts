@@ -1,9 +1,9 @@
 import type { Connection } from '@libp2p/interface'
 import { multiaddr } from '@multiformats/multiaddr'
 import { describe, expect, it } from 'vitest'
-import type { KeyPair } from '../../../src/base/crypto/index.js'
-import { remoteOf } from '../../../src/network/patches/socket.js'
-import { createKeyPairs, startNode, until, waitReady } from './helpers.js'
+import type { KeyPair } from '../../../src/base/crypto/index.ts'
+import { remoteOf } from '../../../src/network/patches/socket.ts'
+import { createKeyPairs, startNode, until, waitReady } from './helpers.ts'
 
 /** A connection that was dialled there, as libp2p makes it. */
 function connectionTo(address: string, maConn: object): Connection {

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
-import { Status } from '../../../src/base/codec/pb/network.js'
-import { encodeNonVotingReasons } from '../../../src/network/non-voting-reasons.js'
-import { decodeStatus } from '../../../src/network/protocols/status-exchange.js'
+import { Status } from '../../../src/base/codec/pb/network.ts'
+import { encodeNonVotingReasons } from '../../../src/network/non-voting-reasons.ts'
+import { decodeStatus } from '../../../src/network/protocols/status-exchange.ts'
 
 const decoded = (nonVotingReasons: number) =>
   decodeStatus(Status.encode({ lcl: new Uint8Array(32), nonVotingReasons })).nonVotingReasons

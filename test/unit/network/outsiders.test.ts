@@ -1,8 +1,8 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { Outsiders } from '../../../src/network/fairness/outsiders.js'
-import { fakeParts, until } from './helpers.js'
+import { Outsiders } from '../../../src/network/fairness/outsiders.ts'
+import { fakeParts, until } from './helpers.ts'
 
 /** A server whose sockets are outsiders' while it is busy; what comes is counted by the port of the other side. */
 async function startServer(share: number) {

@@ -1,9 +1,9 @@
 import os from 'node:os'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { publicFirst } from '../../../src/network/addresses/addresses.js'
-import { SelfInfo, type SelfInfoParts } from '../../../src/network/self-info.js'
-import { startNode } from './helpers.js'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import { publicFirst } from '../../../src/network/addresses/addresses.ts'
+import { SelfInfo, type SelfInfoParts } from '../../../src/network/self-info.ts'
+import { startNode } from './helpers.ts'
 
 it('a node names the public address of its machine first, without any peer to confirm it', async () => {
   // These addresses are only listed. The node has no peers, so nothing dials them.

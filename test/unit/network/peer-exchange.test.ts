@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest'
-import { PeerList } from '../../../src/base/codec/pb/network.js'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { checkToldAddresses } from '../../../src/network/addresses/address-rules.js'
-import { withPeerId } from '../../../src/network/addresses/addresses.js'
-import type { Peer } from '../../../src/network/peers/link.js'
-import { PeerExchange, type PeerExchangeParts } from '../../../src/network/protocols/peer-exchange.js'
-import type { RequestHandler } from '../../../src/network/requests/server.js'
-import { createKeyPairs, fakeParts } from './helpers.js'
+import { PeerList } from '../../../src/base/codec/pb/network.ts'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import { checkToldAddresses } from '../../../src/network/addresses/address-rules.ts'
+import { withPeerId } from '../../../src/network/addresses/addresses.ts'
+import type { Peer } from '../../../src/network/peers/link.ts'
+import { PeerExchange, type PeerExchangeParts } from '../../../src/network/protocols/peer-exchange.ts'
+import type { RequestHandler } from '../../../src/network/requests/server.ts'
+import { createKeyPairs, fakeParts } from './helpers.ts'
 
 const keys = createKeyPairs(40).map(({ publicKey }) => publicKey)
 

@@ -1,8 +1,8 @@
 import { publicKeyFromRaw } from '@libp2p/crypto/keys'
 import { peerIdFromPublicKey } from '@libp2p/peer-id'
 import { expect, it } from 'vitest'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { toPublicKey } from '../../../src/network/index.js'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import { toPublicKey } from '../../../src/network/index.ts'
 
 it('names no peer whose key anybody can claim to have', () => {
   const { publicKey } = createKeyPair()

@@ -4,11 +4,11 @@ import { type PingComponents, ping } from '@libp2p/ping'
 import { streamPair } from '@libp2p/utils'
 import { yamux } from '@libp2p/yamux'
 import { describe, expect, it } from 'vitest'
-import type { KeyPair } from '../../../src/base/crypto/index.js'
-import { pingByStream, pingConnection } from '../../../src/network/patches/ping.js'
-import { MemoryStream } from '../../helpers/memory-stream.js'
-import { startAttacker } from './attacker.js'
-import { createKeyPairs, startNode, until } from './helpers.js'
+import type { KeyPair } from '../../../src/base/crypto/index.ts'
+import { pingByStream, pingConnection } from '../../../src/network/patches/ping.ts'
+import { MemoryStream } from '../../helpers/memory-stream.ts'
+import { startAttacker } from './attacker.ts'
+import { createKeyPairs, startNode, until } from './helpers.ts'
 
 const MIB = 1024 * 1024
 

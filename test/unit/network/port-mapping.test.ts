@@ -1,9 +1,9 @@
 import { createSocket } from 'node:dgram'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { isPublicIp } from '../../../src/network/addresses/ip.js'
-import { NatPmp } from '../../../src/network/reach/nat-pmp.js'
-import { PortMapper, type PortMapperParts } from '../../../src/network/reach/port-mapping.js'
-import { fakeParts, until } from './helpers.js'
+import { isPublicIp } from '../../../src/network/addresses/ip.ts'
+import { NatPmp } from '../../../src/network/reach/nat-pmp.ts'
+import { PortMapper, type PortMapperParts } from '../../../src/network/reach/port-mapping.ts'
+import { fakeParts, until } from './helpers.ts'
 
 /** A router that speaks NAT-PMP on loopback; `answer` gets each request. */
 async function startRouter(answer: (request: Buffer, count: number) => Buffer[]) {

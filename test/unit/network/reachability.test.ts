@@ -1,11 +1,11 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { DialBackResult } from '../../../src/base/codec/pb/network.js'
-import type { PublicKey } from '../../../src/base/model/index.js'
-import { activeNow } from '../../../src/base/util/active-clock.js'
-import type { Peer } from '../../../src/network/peers/link.js'
-import { NatStatus } from '../../../src/network/reach/nat-status.js'
-import { Reachability } from '../../../src/network/reach/reachability.js'
-import { createKeyPairs, fakeParts, until } from './helpers.js'
+import { DialBackResult } from '../../../src/base/codec/pb/network.ts'
+import type { PublicKey } from '../../../src/base/model/index.ts'
+import { activeNow } from '../../../src/base/util/active-clock.ts'
+import type { Peer } from '../../../src/network/peers/link.ts'
+import { NatStatus } from '../../../src/network/reach/nat-status.ts'
+import { Reachability } from '../../../src/network/reach/reachability.ts'
+import { createKeyPairs, fakeParts, until } from './helpers.ts'
 
 function peerOf(publicKey: PublicKey, observed = '/ip4/8.8.4.4/tcp/1'): Peer {
   return { publicKey, primary: { relayed: false, connection: { direction: 'outbound' } }, hello: { observed } } as Peer

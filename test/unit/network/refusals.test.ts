@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { findAbsentees } from '../../../src/operator/diagnosis/absentees.js'
-import { createRig, key, synced, unlOf } from '../operator/operator-rig.js'
-import { startNode, type TestNode, until } from './helpers.js'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import { findAbsentees } from '../../../src/operator/diagnosis/absentees.ts'
+import { createRig, key, synced, unlOf } from '../operator/operator-rig.ts'
+import { startNode, type TestNode, until } from './helpers.ts'
 
 it('both sides of a refusal know who refused, and over what', { timeout: 60_000 }, async () => {
   const [host, guest] = [await startNode(createKeyPair()), await startNode(createKeyPair())]

@@ -1,16 +1,16 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect, it, vi } from 'vitest'
-import type { Peer } from '../../../src/network/peers/link.js'
-import { CommonRelays, type CommonRelaysParts } from '../../../src/network/reach/common-relays.js'
-import { Relays, type RelaysParts } from '../../../src/network/reach/relays.js'
-import { createKeyPairs, fakeParts } from './helpers.js'
+import type { Peer } from '../../../src/network/peers/link.ts'
+import { CommonRelays, type CommonRelaysParts } from '../../../src/network/reach/common-relays.ts'
+import { Relays, type RelaysParts } from '../../../src/network/reach/relays.ts'
+import { createKeyPairs, fakeParts } from './helpers.ts'
 
 const { reserved, clock } = vi.hoisted(() => ({ reserved: new Set<string>(), clock: { nowMs: 0 } }))
-vi.mock('../../../src/base/util/active-clock.js', async (original) => ({
+vi.mock('../../../src/base/util/active-clock.ts', async (original) => ({
   ...(await original<object>()),
   activeNow: () => clock.nowMs
 }))
-vi.mock('../../../src/network/patches/relay.js', () => ({
+vi.mock('../../../src/network/patches/relay.ts', () => ({
   createRelayClient: () => ({
     store: {
       addRelay: async (relay: object) => reserved.add(String(relay)),

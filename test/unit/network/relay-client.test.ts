@@ -1,4 +1,4 @@
-import '../../helpers/stock-globals.js'
+import '../../helpers/stock-globals.ts'
 import { circuitRelayServer, circuitRelayTransport, RELAY_V2_STOP_CODEC } from '@libp2p/circuit-relay-v2'
 import { identify } from '@libp2p/identify'
 import { start, stop } from '@libp2p/interface'
@@ -7,10 +7,10 @@ import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p } from 'libp2p'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { DEFAULT_LIMITS } from '../../../src/network/limits.js'
-import { createRelayClient, type ReservationStore } from '../../../src/network/patches/relay.js'
-import { Deadline } from '../../../src/network/wire/deadline.js'
-import { FrameReader } from '../../../src/network/wire/frames.js'
+import { DEFAULT_LIMITS } from '../../../src/network/limits.ts'
+import { createRelayClient, type ReservationStore } from '../../../src/network/patches/relay.ts'
+import { Deadline } from '../../../src/network/wire/deadline.ts'
+import { FrameReader } from '../../../src/network/wire/frames.ts'
 
 const createStockClient: typeof createRelayClient = (components) => {
   const transport = circuitRelayTransport({ reservationCompletionTimeout: 50_000 })(components)

@@ -1,16 +1,16 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { Status } from '../../../src/base/codec/pb/network.js'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { RequestError } from '../../../src/network/errors.js'
-import { encodeTip, splitFrame } from '../../../src/network/gossip/gossip-frame.js'
-import type { Peer } from '../../../src/network/peers/link.js'
+import { Status } from '../../../src/base/codec/pb/network.ts'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import { RequestError } from '../../../src/network/errors.ts'
+import { encodeTip, splitFrame } from '../../../src/network/gossip/gossip-frame.ts'
+import type { Peer } from '../../../src/network/peers/link.ts'
 import {
   decodeStatus,
   StatusExchange,
   type StatusExchangeParts
-} from '../../../src/network/protocols/status-exchange.js'
-import type { PeerStatus } from '../../../src/network/types.js'
-import { fakeParts } from './helpers.js'
+} from '../../../src/network/protocols/status-exchange.ts'
+import type { PeerStatus } from '../../../src/network/types.ts'
+import { fakeParts } from './helpers.ts'
 
 const STATUS: PeerStatus = {
   seq: 3,

@@ -1,16 +1,16 @@
 /** The faults of libp2p's relay server. relays.test.ts and relay-backpressure.test.ts show that they are repaired. */
-import '../../helpers/stock-globals.js'
+import '../../helpers/stock-globals.ts'
 import { setImmediate as turn } from 'node:timers/promises'
 import { circuitRelayServer } from '@libp2p/circuit-relay-v2'
 import { type PeerId, type StreamHandler, start, stop } from '@libp2p/interface'
 import { defaultLogger } from '@libp2p/logger'
 import { multiaddr } from '@multiformats/multiaddr'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { toPeerId } from '../../../src/network/addresses/peer-id.js'
-import { MemoryStream } from '../../helpers/memory-stream.js'
-import { varint } from '../../helpers/varint.js'
-import { until } from './helpers.js'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import { toPeerId } from '../../../src/network/addresses/peer-id.ts'
+import { MemoryStream } from '../../helpers/memory-stream.ts'
+import { varint } from '../../helpers/varint.ts'
+import { until } from './helpers.ts'
 
 const MIB = 1024 * 1024
 /** A stop message with the status OK. */

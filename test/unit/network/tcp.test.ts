@@ -1,4 +1,4 @@
-import '../../helpers/stock-globals.js'
+import '../../helpers/stock-globals.ts'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -7,7 +7,7 @@ import { defaultLogger } from '@libp2p/logger'
 import { type TCPComponents, type TCPOptions, tcp } from '@libp2p/tcp'
 import { multiaddr } from '@multiformats/multiaddr'
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest'
-import { repairedTcp } from '../../../src/network/patches/tcp.js'
+import { repairedTcp } from '../../../src/network/patches/tcp.ts'
 
 /** No name resolves, as in an office in which only the proxy knows the outside. */
 const OPTIONS = {

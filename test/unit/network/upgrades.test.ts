@@ -1,9 +1,9 @@
 import type { Connection } from '@libp2p/interface'
 import { expect, it } from 'vitest'
-import type { PublicKey } from '../../../src/base/model/index.js'
-import { Upgrades } from '../../../src/network/dialing/upgrades.js'
-import type { Peer } from '../../../src/network/peers/link.js'
-import { createKeyPairs, fakeParts, until } from './helpers.js'
+import type { PublicKey } from '../../../src/base/model/index.ts'
+import { Upgrades } from '../../../src/network/dialing/upgrades.ts'
+import type { Peer } from '../../../src/network/peers/link.ts'
+import { createKeyPairs, fakeParts, until } from './helpers.ts'
 
 it('direct connections are tried with a few peers at a time, members first, and with all in turn', {
   timeout: 60_000

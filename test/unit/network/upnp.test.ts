@@ -2,10 +2,10 @@ import { createSocket, type RemoteInfo } from 'node:dgram'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { PortMapper, type PortMapperParts } from '../../../src/network/reach/port-mapping.js'
-import { findRouter } from '../../../src/network/reach/ssdp.js'
-import { UpnpRouter } from '../../../src/network/reach/upnp.js'
-import { fakeParts, openDeadPort, until } from './helpers.js'
+import { PortMapper, type PortMapperParts } from '../../../src/network/reach/port-mapping.ts'
+import { findRouter } from '../../../src/network/reach/ssdp.ts'
+import { UpnpRouter } from '../../../src/network/reach/upnp.ts'
+import { fakeParts, openDeadPort, until } from './helpers.ts'
 
 const typeOf = (kind: string, name: string): string => `urn:schemas-upnp-org:${kind}:${name}`
 const IP_1 = typeOf('service', 'WANIPConnection:1')

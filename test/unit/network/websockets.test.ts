@@ -1,4 +1,4 @@
-import '../../helpers/stock-globals.js'
+import '../../helpers/stock-globals.ts'
 import { once } from 'node:events'
 import { createServer as createHttpServer } from 'node:http'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
@@ -13,10 +13,10 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { repairedWebSockets } from '../../../src/network/patches/websockets.js'
-import { findFreePort } from '../../helpers/ports.js'
-import { startNode, until } from './helpers.js'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import { repairedWebSockets } from '../../../src/network/patches/websockets.ts'
+import { findFreePort } from '../../helpers/ports.ts'
+import { startNode, until } from './helpers.ts'
 
 type CreateTransport = ReturnType<typeof repairedWebSockets>
 

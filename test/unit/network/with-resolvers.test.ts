@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest'
-import { provideWithResolvers } from '../../../src/network/patches/with-resolvers.js'
-import { MemoryStream } from '../../helpers/memory-stream.js'
+import { provideWithResolvers } from '../../../src/network/patches/with-resolvers.ts'
+import { MemoryStream } from '../../helpers/memory-stream.ts'
 
 /** Removes the function, as on Node.js 20, until the test ends. */
 function removeWithResolvers(): void {

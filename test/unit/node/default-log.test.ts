@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest'
-import { createDefaultLog } from '../../../src/node/default-log.js'
+import { createDefaultLog } from '../../../src/node/default-log.ts'
 
 it('the log of an embedded node escapes the controls that JSON lets pass, and keeps the text', () => {
   const text = 'a\x9b2J\x7f\u2028 %s'

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import { findAbsentees } from '../../../src/operator/diagnosis/absentees.js'
-import { examineQuorum } from '../../../src/operator/diagnosis/quorum.js'
-import { findSlow } from '../../../src/operator/diagnosis/slow-validators.js'
-import { createRig, key, SELF, synced, TIP, unlOf } from './operator-rig.js'
+import { findAbsentees } from '../../../src/operator/diagnosis/absentees.ts'
+import { examineQuorum } from '../../../src/operator/diagnosis/quorum.ts'
+import { findSlow } from '../../../src/operator/diagnosis/slow-validators.ts'
+import { createRig, key, SELF, synced, TIP, unlOf } from './operator-rig.ts'
 
 const NEVER = Number.POSITIVE_INFINITY
 const GONE = { connected: false, isResponsive: false }

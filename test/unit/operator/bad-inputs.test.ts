@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import { Failures } from '../../../src/engine/replication/execution/failures.js'
-import { summarize } from '../../../src/operator/admin-api/conditions.js'
-import { excuseBadInputs } from '../../../src/operator/diagnosis/causes.js'
-import { raise, toConditions } from '../../../src/operator/diagnosis/check.js'
+import { Failures } from '../../../src/engine/replication/execution/failures.ts'
+import { summarize } from '../../../src/operator/admin-api/conditions.ts'
+import { excuseBadInputs } from '../../../src/operator/diagnosis/causes.ts'
+import { raise, toConditions } from '../../../src/operator/diagnosis/check.ts'
 
 function judge({ hasWorked = true, idleSeq = 0, differedSeq = 1, isConfirmed = false }) {
   const failures = new Failures()

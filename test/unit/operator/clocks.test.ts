@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { NetworkClock } from '../../../src/engine/replication/network-clock.js'
-import { examineClock } from '../../../src/operator/diagnosis/clock.js'
+import { NetworkClock } from '../../../src/engine/replication/network-clock.ts'
+import { examineClock } from '../../../src/operator/diagnosis/clock.ts'
 
 const HOUR = 3_600_000
 

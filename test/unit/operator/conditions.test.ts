@@ -1,26 +1,26 @@
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { TROUBLESHOOTING, withConditionTables } from '../../../scripts/condition-tables.js'
-import { formatStatus } from '../../../src/cli/operator/status-text.js'
-import { NodeConditions } from '../../../src/client/conditions.js'
-import { type ClientErrorCode, HotPocketClientError } from '../../../src/client/errors.js'
-import { explainRolloutBlocker, findRolloutBlocker } from '../../../src/operator/admin-api/health.js'
+import { TROUBLESHOOTING, withConditionTables } from '../../../scripts/condition-tables.ts'
+import { formatStatus } from '../../../src/cli/operator/status-text.ts'
+import { NodeConditions } from '../../../src/client/conditions.ts'
+import { type ClientErrorCode, HotPocketClientError } from '../../../src/client/errors.ts'
+import { explainRolloutBlocker, findRolloutBlocker } from '../../../src/operator/admin-api/health.ts'
 import {
   answerProbe,
   type DoctorCheck,
   type NodeStatus,
   type Resilience
-} from '../../../src/operator/admin-api/index.js'
-import { describeResilience } from '../../../src/operator/admin-api/resilience-words.js'
-import { CATALOGUE, type Code, SECTIONS } from '../../../src/operator/diagnosis/catalogue.js'
-import { raise, toConditions } from '../../../src/operator/diagnosis/check.js'
-import { toPublic } from '../../../src/operator/diagnosis/for-users.js'
-import { examineSync } from '../../../src/operator/diagnosis/progress.js'
-import { examineQuorum } from '../../../src/operator/diagnosis/quorum.js'
-import { examineExposure } from '../../../src/operator/diagnosis/risks.js'
-import type { NodeView } from '../../../src/operator/node-view.js'
-import { UserConditions } from '../../../src/users/server/conditions.js'
-import { STATUS } from './admin-api/fake-source.js'
+} from '../../../src/operator/admin-api/index.ts'
+import { describeResilience } from '../../../src/operator/admin-api/resilience-words.ts'
+import { CATALOGUE, type Code, SECTIONS } from '../../../src/operator/diagnosis/catalogue.ts'
+import { raise, toConditions } from '../../../src/operator/diagnosis/check.ts'
+import { toPublic } from '../../../src/operator/diagnosis/for-users.ts'
+import { examineSync } from '../../../src/operator/diagnosis/progress.ts'
+import { examineQuorum } from '../../../src/operator/diagnosis/quorum.ts'
+import { examineExposure } from '../../../src/operator/diagnosis/risks.ts'
+import type { NodeView } from '../../../src/operator/node-view.ts'
+import { UserConditions } from '../../../src/users/server/conditions.ts'
+import { STATUS } from './admin-api/fake-source.ts'
 
 const statusWith = (...checks: DoctorCheck[]): NodeStatus => ({ ...STATUS, conditions: toConditions(checks) })
 const GONE = 'e1'.repeat(32)

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { type Contact, explainCutOff } from '../../../src/operator/diagnosis/cut-off.js'
+import { type Contact, explainCutOff } from '../../../src/operator/diagnosis/cut-off.ts'
 
 /** One of four validators, late in an idle round. */
 const IDLE: Contact = {

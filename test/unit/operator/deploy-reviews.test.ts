@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import type { AdminSource } from '../../../src/operator/admin-api/index.js'
-import { Reviews } from '../../../src/operator/monitoring/deploy-reviews.js'
-import type { NodeView } from '../../../src/operator/node-view.js'
+import type { AdminSource } from '../../../src/operator/admin-api/index.ts'
+import { Reviews } from '../../../src/operator/monitoring/deploy-reviews.ts'
+import type { NodeView } from '../../../src/operator/node-view.ts'
 
 const [SELF, OTHER, OLD, NEW] = ['a', 'b', 'c', 'd'].map((digit) => digit.repeat(64)) as [
   string,

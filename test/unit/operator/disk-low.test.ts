@@ -1,9 +1,9 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { reserveOf } from '../../../src/base/system/disk-reserve.js'
-import { examineSpace } from '../../../src/operator/diagnosis/machine.js'
-import { quickDir } from '../../helpers/quick-dir.js'
+import { reserveOf } from '../../../src/base/system/disk-reserve.ts'
+import { examineSpace } from '../../../src/operator/diagnosis/machine.ts'
+import { quickDir } from '../../helpers/quick-dir.ts'
 
 /** Returns how bad each finding is. The path does not exist, so the system cannot correct the block size. */
 function examine(bytes: number, freeBytes: number, files = 0, ffree = 0): string[] {

@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, rename, rm, symlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { examineLinks } from '../../../src/operator/diagnosis/files.js'
+import { examineLinks } from '../../../src/operator/diagnosis/files.ts'
 
 it('doctor tells of symlinks where the node keeps its own', async () => {
   const dir = await mkdtemp(join(tmpdir(), 'hp-doctor-'))

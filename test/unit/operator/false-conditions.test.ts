@@ -1,10 +1,10 @@
 /** The diagnosis must not take a working node away from its users. */
 import { pino } from 'pino'
 import { expect, it } from 'vitest'
-import { ADAPTER_FILE } from '../../../src/adapters/options.js'
-import { findMissingExecutable } from '../../../src/governance/programs/other-nodejs.js'
-import { cacheForUsers } from '../../../src/operator/diagnosis/for-users.js'
-import type { NodeView } from '../../../src/operator/node-view.js'
+import { ADAPTER_FILE } from '../../../src/adapters/options.ts'
+import { findMissingExecutable } from '../../../src/governance/programs/other-nodejs.ts'
+import { cacheForUsers } from '../../../src/operator/diagnosis/for-users.ts'
+import type { NodeView } from '../../../src/operator/node-view.ts'
 
 const findMissing = (command: string) =>
   findMissingExecutable(

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest'
-import type { PeerInfo } from '../../../src/network/index.js'
-import { forgetVotes } from '../../../src/operator/forget-votes.js'
+import type { PeerInfo } from '../../../src/network/index.ts'
+import { forgetVotes } from '../../../src/operator/forget-votes.ts'
 
 const TIP = 10
 

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { GATHER_MS } from '../../../src/operator/gathering.js'
-import { addValidators, approve, pendingChanges } from '../../../src/operator/membership.js'
-import { add, createRig, key, remove, synced, TIP, unlOf } from './operator-rig.js'
+import { GATHER_MS } from '../../../src/operator/gathering.ts'
+import { addValidators, approve, pendingChanges } from '../../../src/operator/membership.ts'
+import { add, createRig, key, remove, synced, TIP, unlOf } from './operator-rig.ts'
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }))
 afterEach(() => void vi.useRealTimers())

@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest'
-import * as pb from '../../../src/base/codec/pb/sync.js'
-import type { Holdings } from '../../../src/engine/peers/holdings.js'
-import { RequestError } from '../../../src/network/index.js'
-import { findLastCopies, judgeLastCopies } from '../../../src/operator/last-copy.js'
-import { approve } from '../../../src/operator/membership.js'
-import type { KeptRange } from '../../../src/storage/ledger/index.js'
-import { Random } from '../../sim/random.js'
-import { createRig, key, remove, synced, TIP, unlOf } from './operator-rig.js'
+import * as pb from '../../../src/base/codec/pb/sync.ts'
+import type { Holdings } from '../../../src/engine/peers/holdings.ts'
+import { RequestError } from '../../../src/network/index.ts'
+import { findLastCopies, judgeLastCopies } from '../../../src/operator/last-copy.ts'
+import { approve } from '../../../src/operator/membership.ts'
+import type { KeptRange } from '../../../src/storage/ledger/index.ts'
+import { Random } from '../../sim/random.ts'
+import { createRig, key, remove, synced, TIP, unlOf } from './operator-rig.ts'
 
 const SEQS = Array.from({ length: 40 }, (_, index) => index + 1)
 const has = (ranges: KeptRange[], seq: number) => ranges.some(({ first, last }) => first <= seq && seq <= last)

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import type { ConfigApproval } from '../../../src/base/model/index.js'
-import { approve, viewConfig, viewUnl } from '../../../src/operator/membership.js'
-import { add, createRig, key, remove, SELF, type Setting, synced, TIP, unlOf } from './operator-rig.js'
+import type { ConfigApproval } from '../../../src/base/model/index.ts'
+import { approve, viewConfig, viewUnl } from '../../../src/operator/membership.ts'
+import { add, createRig, key, remove, SELF, type Setting, synced, TIP, unlOf } from './operator-rig.ts'
 
 const createView = async (setting: Setting) => (await createRig(setting)).node
 

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest'
-import { formatPeers } from '../../../src/cli/operator/peer-table.js'
-import { classifyDialError } from '../../../src/network/dial-outcome.js'
-import type { PeerInfo } from '../../../src/network/index.js'
-import { diagnose } from '../../../src/operator/diagnosis/missing-peers.js'
-import { ABSENT_PEER } from './admin-api/fake-source.js'
+import { formatPeers } from '../../../src/cli/operator/peer-table.ts'
+import { classifyDialError } from '../../../src/network/dial-outcome.ts'
+import type { PeerInfo } from '../../../src/network/index.ts'
+import { diagnose } from '../../../src/operator/diagnosis/missing-peers.ts'
+import { ABSENT_PEER } from './admin-api/fake-source.ts'
 
 const KEY = 'ab'.repeat(32)
 

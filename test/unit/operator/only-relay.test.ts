@@ -1,12 +1,12 @@
 /** The verdict as a running node draws it from its peers, and as the guard of changes and `doctor` use it. */
 import { describe, expect, it } from 'vitest'
-import { findAbsentees } from '../../../src/operator/diagnosis/absentees.js'
-import { examineQuorum } from '../../../src/operator/diagnosis/quorum.js'
-import { approve } from '../../../src/operator/membership.js'
-import { quorumStatus } from '../../../src/operator/node-view.js'
-import { judgeNode, reachesQuorum } from '../../../src/operator/resilience/topology.js'
-import { STATUS } from './admin-api/fake-source.js'
-import { createRig, key, remove, SELF, synced, TIP, unlOf } from './operator-rig.js'
+import { findAbsentees } from '../../../src/operator/diagnosis/absentees.ts'
+import { examineQuorum } from '../../../src/operator/diagnosis/quorum.ts'
+import { approve } from '../../../src/operator/membership.ts'
+import { quorumStatus } from '../../../src/operator/node-view.ts'
+import { judgeNode, reachesQuorum } from '../../../src/operator/resilience/topology.ts'
+import { STATUS } from './admin-api/fake-source.ts'
+import { createRig, key, remove, SELF, synced, TIP, unlOf } from './operator-rig.ts'
 
 const RELAY = key(1)
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
-import type { ConfigApproval } from '../../../src/base/model/index.js'
-import { approve, pendingChanges } from '../../../src/operator/membership.js'
-import type { NodeView } from '../../../src/operator/node-view.js'
-import { add, createRig, key, remove, SELF, synced, TIP, unlOf } from './operator-rig.js'
+import type { ConfigApproval } from '../../../src/base/model/index.ts'
+import { approve, pendingChanges } from '../../../src/operator/membership.ts'
+import type { NodeView } from '../../../src/operator/node-view.ts'
+import { add, createRig, key, remove, SELF, synced, TIP, unlOf } from './operator-rig.ts'
 
 const threshold = (value: number): ConfigApproval => ({ kind: 'set', name: 'threshold', value })
 const ask = (node: NodeView, wanted: ConfigApproval, force = false) => approve(node, { wish: wanted, force })

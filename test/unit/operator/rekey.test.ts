@@ -1,13 +1,13 @@
 import { cp, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { networkIdOf } from '../../../src/base/codec/index.js'
-import { contractPaths, createContractDir, loadConfig } from '../../../src/config/index.js'
-import { Journal, openJournalFile } from '../../../src/engine/replication/driver/journal.js'
-import { noteJournal } from '../../../src/engine/replication/driver/journal-note.js'
-import { withLedgerStore } from '../../../src/engine/replication/stopped.js'
-import { adoptNewKey, rekeyContractDir } from '../../../src/operator/offline/rekey.js'
-import { GENESIS, makeDir } from '../storage/ledger/chain.js'
+import { networkIdOf } from '../../../src/base/codec/index.ts'
+import { contractPaths, createContractDir, loadConfig } from '../../../src/config/index.ts'
+import { Journal, openJournalFile } from '../../../src/engine/replication/driver/journal.ts'
+import { noteJournal } from '../../../src/engine/replication/driver/journal-note.ts'
+import { withLedgerStore } from '../../../src/engine/replication/stopped.ts'
+import { adoptNewKey, rekeyContractDir } from '../../../src/operator/offline/rekey.ts'
+import { GENESIS, makeDir } from '../storage/ledger/chain.ts'
 
 let top: Awaited<ReturnType<typeof makeDir>>
 let dir: string

@@ -1,10 +1,10 @@
 import { brotliCompressSync, deflateSync, gzipSync } from 'node:zlib'
 import { serialize } from 'bson'
 import { expect, it } from 'vitest'
-import { encodeRequest, type Header } from '../../../src/adapters/http/message.js'
-import type { CallLine } from '../../../src/client/calls/line.js'
-import { Uploader } from '../../../src/client/files/uploader.js'
-import { decodeMessage } from '../../../src/operator/requests/decoding.js'
+import { encodeRequest, type Header } from '../../../src/adapters/http/message.ts'
+import type { CallLine } from '../../../src/client/calls/line.ts'
+import { Uploader } from '../../../src/client/files/uploader.ts'
+import { decodeMessage } from '../../../src/operator/requests/decoding.ts'
 
 const TYPED = 'Müller & Söhne + 100% 😀'
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
-import { quorumOf } from '../../../src/consensus/quorum.js'
-import { describeResilience } from '../../../src/operator/admin-api/resilience-words.js'
-import { judgeNetwork, type LinkReport, type NetworkMap } from '../../../src/operator/resilience/judge.js'
-import { Random } from '../../sim/random.js'
+import { quorumOf } from '../../../src/consensus/quorum.ts'
+import { describeResilience } from '../../../src/operator/admin-api/resilience-words.ts'
+import { judgeNetwork, type LinkReport, type NetworkMap } from '../../../src/operator/resilience/judge.ts'
+import { Random } from '../../sim/random.ts'
 
 /** A network as it really is. Upper case names are observers. */
 interface World {

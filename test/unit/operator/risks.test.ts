@@ -3,11 +3,11 @@ import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { connect, createServer } from 'node:tls'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { keepsFullHistory } from '../../../src/engine/peers/holdings.js'
-import { findDateFault } from '../../../src/operator/diagnosis/certificate-dates.js'
-import { examineHistory } from '../../../src/operator/diagnosis/risks.js'
-import { createSelfSigned } from '../../../src/users/hotpocket/self-signed.js'
-import { startServer } from '../users/helpers.js'
+import { keepsFullHistory } from '../../../src/engine/peers/holdings.ts'
+import { findDateFault } from '../../../src/operator/diagnosis/certificate-dates.ts'
+import { examineHistory } from '../../../src/operator/diagnosis/risks.ts'
+import { createSelfSigned } from '../../../src/users/hotpocket/self-signed.ts'
+import { startServer } from '../users/helpers.ts'
 
 /** The signature no longer fits, which a look at the dates does not notice. */
 function endingIn(year: number): string {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { examineSetup } from '../../../src/operator/diagnosis/setup-warnings.js'
+import { examineSetup } from '../../../src/operator/diagnosis/setup-warnings.ts'
 
 const SELF = 'aa'.repeat(32)
 const OTHER = 'bb'.repeat(32)

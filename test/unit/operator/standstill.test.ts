@@ -1,7 +1,7 @@
 import { pino } from 'pino'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { describeStandstill, findStandstill, StandstillWatch } from '../../../src/operator/diagnosis/standstill.js'
-import type { UserNotice } from '../../../src/users/index.js'
+import { describeStandstill, findStandstill, StandstillWatch } from '../../../src/operator/diagnosis/standstill.ts'
+import type { UserNotice } from '../../../src/users/index.ts'
 
 const [SELF, AWAY, MUTE, WELL] = ['aa', 'bb', 'cc', 'dd'].map((byte) => byte.repeat(32)) as [
   string,

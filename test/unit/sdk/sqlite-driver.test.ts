@@ -1,8 +1,8 @@
 import { expect, it, vi } from 'vitest'
-import { connect } from '../../../src/sdk/node/sqlite-driver.js'
+import { connect } from '../../../src/sdk/node/sqlite-driver.ts'
 
 // Only some versions of Node.js warn, so this stands in for the module of one that does.
-vi.mock(import('../../../src/sdk/node/builtins.js'), async (original) => {
+vi.mock(import('../../../src/sdk/node/builtins.ts'), async (original) => {
   function loadBuiltin(): unknown {
     process.emitWarning('SQLite is an experimental feature', 'ExperimentalWarning')
     return { DatabaseSync: class {} }

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { toParameters } from '../../../src/sdk/node/db/values.js'
+import { toParameters } from '../../../src/sdk/node/db/values.ts'
 
 const bind = (...values: unknown[]) => toParameters('select ?, ?', values, { cutsText: false, isBuiltin: false })
 

@@ -1,10 +1,10 @@
 import { setImmediate as settle } from 'node:timers/promises'
 import { expect, it, vi } from 'vitest'
-import { encodeRequestBatch } from '../../../src/base/codec/request-batch.js'
-import { RequestCalls } from '../../../src/users/index.js'
-import type { Outcome, Submission } from '../../../src/users/requests/types.js'
-import type { ProtocolLink } from '../../../src/users/server/user-protocol.js'
-import { CALLS_PER_CONNECTION, OpenCalls } from '../../../src/users/websocket/calls.js'
+import { encodeRequestBatch } from '../../../src/base/codec/request-batch.ts'
+import { RequestCalls } from '../../../src/users/index.ts'
+import type { Outcome, Submission } from '../../../src/users/requests/types.ts'
+import type { ProtocolLink } from '../../../src/users/server/user-protocol.ts'
+import { CALLS_PER_CONNECTION, OpenCalls } from '../../../src/users/websocket/calls.ts'
 
 const TAG = 'c4'.repeat(16)
 const NETWORK = '0f'.repeat(32)

@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { expect, it, vi } from 'vitest'
-import { followCertificate } from '../../../src/users/index.js'
-import { needs } from '../../helpers/needs.js'
-import { createCertificate, hasOpenssl, RawUser, startServer } from './helpers.js'
+import { followCertificate } from '../../../src/users/index.ts'
+import { needs } from '../../helpers/needs.ts'
+import { createCertificate, hasOpenssl, RawUser, startServer } from './helpers.ts'
 
 it.each(['certificate', 'key of another type'])(
   'a renewed pair is served without a new start, a lone %s never',

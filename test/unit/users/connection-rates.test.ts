@@ -2,10 +2,10 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import { pino } from 'pino'
 import { afterEach, describe, expect, it } from 'vitest'
-import { CloseCode, DEFAULT_USER_LIMITS, type UserLimits } from '../../../src/users/index.js'
-import { ConnectionRates } from '../../../src/users/server/connection-rates.js'
-import { NEEDS_LINUX, needs } from '../../helpers/needs.js'
-import { createCertificate, hasOpenssl, RawUser, startServer, type TestServer, until } from './helpers.js'
+import { CloseCode, DEFAULT_USER_LIMITS, type UserLimits } from '../../../src/users/index.ts'
+import { ConnectionRates } from '../../../src/users/server/connection-rates.ts'
+import { NEEDS_LINUX, needs } from '../../helpers/needs.ts'
+import { createCertificate, hasOpenssl, RawUser, startServer, type TestServer, until } from './helpers.ts'
 
 const running: TestServer[] = []
 

@@ -1,8 +1,8 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { expect, it, onTestFinished } from 'vitest'
-import { HALF_UPGRADE } from '../../helpers/hostile-user.js'
-import { RawUser, startServer } from './helpers.js'
+import { HALF_UPGRADE } from '../../helpers/hostile-user.ts'
+import { RawUser, startServer } from './helpers.ts'
 
 it('closes the sockets of users who give up while the node is busy, so that their address can come again', async () => {
   const { server, url } = await startServer({ isBusy: () => true, limits: { connectionsPerAddress: 100 } })

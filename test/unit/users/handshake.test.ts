@@ -4,11 +4,11 @@ import { get } from 'node:http'
 import { connect } from 'node:net'
 import { afterEach, describe, expect, it } from 'vitest'
 import { WebSocket } from 'ws'
-import { verifyUserProof } from '../../../src/base/codec/user-proof.js'
-import { createKeyPair } from '../../../src/base/crypto/index.js'
-import { CloseCode } from '../../../src/users/index.js'
-import { encodeChallenge, parseHelo } from '../../../src/users/websocket/protocol.js'
-import { NETWORK_ID, RawUser, startServer, type TestServer, until } from './helpers.js'
+import { verifyUserProof } from '../../../src/base/codec/user-proof.ts'
+import { createKeyPair } from '../../../src/base/crypto/index.ts'
+import { CloseCode } from '../../../src/users/index.ts'
+import { encodeChallenge, parseHelo } from '../../../src/users/websocket/protocol.ts'
+import { NETWORK_ID, RawUser, startServer, type TestServer, until } from './helpers.ts'
 
 const fixture = JSON.parse(readFileSync(new URL('../../fixtures/prototype/handshake.json', import.meta.url), 'utf8'))
 const running: TestServer[] = []

@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { WebSocket } from 'ws'
-import { createKeyPair, type KeyPair, Signer } from '../../../src/base/crypto/index.js'
-import type { InputSource } from '../../../src/engine/mempool/types.js'
-import { DEFAULT_USER_LIMITS, type UserLimits, type UserServerOptions } from '../../../src/users/index.js'
-import { UserServer } from '../../../src/users/server/user-server.js'
+import { createKeyPair, type KeyPair, Signer } from '../../../src/base/crypto/index.ts'
+import type { InputSource } from '../../../src/engine/mempool/types.ts'
+import { DEFAULT_USER_LIMITS, type UserLimits, type UserServerOptions } from '../../../src/users/index.ts'
+import { UserServer } from '../../../src/users/server/user-server.ts'
 
 export const NETWORK_ID = '0f'.repeat(32)
 

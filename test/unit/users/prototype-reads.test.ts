@@ -1,7 +1,7 @@
 import { setImmediate as settle } from 'node:timers/promises'
 import { expect, it, vi } from 'vitest'
-import { createPrototypeProtocol, ReadError } from '../../../src/users/index.js'
-import type { ReadOptions } from '../../../src/users/reads/types.js'
+import { createPrototypeProtocol, ReadError } from '../../../src/users/index.ts'
+import type { ReadOptions } from '../../../src/users/reads/types.ts'
 
 const TAG = 'c4'.repeat(16)
 const HELO = { type: 'helo', challenge: 'c', pubkey: 'ab'.repeat(32), timestamp: 1, sig: 'ab'.repeat(64) }

@@ -1,10 +1,10 @@
 import type { ClientRequest } from 'node:http'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { TrustedProxies } from '../../../src/base/util/rates/proxies.js'
-import { CONFIG_KEYS } from '../../../src/config/index.js'
-import { createSelfSigned } from '../../../src/users/hotpocket/self-signed.js'
-import { CloseCode } from '../../../src/users/index.js'
-import { RawUser, startServer } from './helpers.js'
+import { TrustedProxies } from '../../../src/base/util/rates/proxies.ts'
+import { CONFIG_KEYS } from '../../../src/config/index.ts'
+import { createSelfSigned } from '../../../src/users/hotpocket/self-signed.ts'
+import { CloseCode } from '../../../src/users/index.ts'
+import { RawUser, startServer } from './helpers.ts'
 
 describe('the address of a client', () => {
   const proxies = new TrustedProxies(['10.0.0.0/24', 'fd00::1'])

@@ -1,7 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { waitUntil } from '../../helpers/wait.js'
-import { RawUser, startServer } from './helpers.js'
+import { waitUntil } from '../../helpers/wait.ts'
+import { RawUser, startServer } from './helpers.ts'
 
 /** A server whose user has sent one input that was early, and three more that wait unread. */
 async function startBatching() {

@@ -1,8 +1,8 @@
 import { afterEach, expect, it, vi } from 'vitest'
-import { ownResponse } from '../../../src/adapters/http/responses.js'
-import { Refusal } from '../../../src/sdk/node/api.js'
-import { encode } from '../../../src/sdk/node/framing.js'
-import { type CallEnd, judgeAnswer, RECENT_CALLS_MS, RecentCalls } from '../../../src/users/server/recent-calls.js'
+import { ownResponse } from '../../../src/adapters/http/responses.ts'
+import { Refusal } from '../../../src/sdk/node/api.ts'
+import { encode } from '../../../src/sdk/node/framing.ts'
+import { type CallEnd, judgeAnswer, RECENT_CALLS_MS, RecentCalls } from '../../../src/users/server/recent-calls.ts'
 
 const CRASH = { error: 'the contract failed on this request' }
 

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import type { UserProof } from '../../../src/base/model/index.js'
-import type { Connection } from '../../../src/users/server/connection.js'
-import { SessionTable } from '../../../src/users/server/session-table.js'
+import type { UserProof } from '../../../src/base/model/index.ts'
+import type { Connection } from '../../../src/users/server/connection.ts'
+import { SessionTable } from '../../../src/users/server/session-table.ts'
 
 interface TestSession {
   user: string

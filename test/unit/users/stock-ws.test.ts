@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
 import { expect, it, onTestFinished } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
-import { UserWebSocket, unfinishedBytesOf } from '../../../src/users/server/web-socket.js'
+import { UserWebSocket, unfinishedBytesOf } from '../../../src/users/server/web-socket.ts'
 
 /** The server's end of a new connection, and a way to make it read exactly these bytes at once. */
 async function accept(): Promise<{ ws: UserWebSocket; read: (bytes: Buffer) => void }> {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { createUserRates } from '../../../src/users/server/user-rates.js'
+import { createUserRates } from '../../../src/users/server/user-rates.ts'
 
 describe('inputs of a user a minute', () => {
   test('are counted over all connections, each user apart, and come back with time', () => {

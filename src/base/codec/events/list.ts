@@ -3,8 +3,8 @@
  * has `~<key>,<key> ` in front. See protocols/events.md.
  */
 import { isUtf8 } from 'node:buffer'
-import type { PublicKey } from '../../model/index.js'
-import { fitsJsonBounds, isJson } from '../../util/json.js'
+import type { PublicKey } from '../../model/index.ts'
+import { fitsJsonBounds, isJson } from '../../util/json.ts'
 
 /** These bounds decide the result of an execution, so only a new wire version may change them. */
 export const EVENT_LIMITS = { count: 65_536, lineBytes: 65_536, bytes: 4 * 1024 * 1024, depth: 128 } as const

@@ -1,6 +1,6 @@
 // `npm run generate` makes this file from protocols/confirm.proto.
-import { MessageType } from '../protobuf/message-type.js'
-import { NO_BYTES } from '../protobuf/schema.js'
+import { MessageType } from '../protobuf/message-type.ts'
+import { NO_BYTES } from '../protobuf/schema.ts'
 
 export interface ConfirmQuery {
   id: number

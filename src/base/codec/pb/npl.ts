@@ -1,6 +1,6 @@
 // `npm run generate` makes this file from protocols/npl.proto.
-import { MessageType } from '../protobuf/message-type.js'
-import { NO_BYTES } from '../protobuf/schema.js'
+import { MessageType } from '../protobuf/message-type.ts'
+import { NO_BYTES } from '../protobuf/schema.ts'
 
 export interface NplMessage {
   networkId: Uint8Array

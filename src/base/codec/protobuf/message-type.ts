@@ -1,6 +1,6 @@
-import { Reader } from './reader.js'
-import { type Field, type Limits, type Message, type Presence, type Schema, WIRE_TYPE } from './schema.js'
-import { encodeMessage } from './writer.js'
+import { Reader } from './reader.ts'
+import { type Field, type Limits, type Message, type Presence, type Schema, WIRE_TYPE } from './schema.ts'
+import { encodeMessage } from './writer.ts'
 
 type FieldRow<T> = [number: number, name: keyof T & string, type: Field['type'], presence?: Presence]
 

@@ -4,7 +4,7 @@
  */
 
 import { isUtf8 } from 'node:buffer'
-import { type Field, isDefault, type Message, NO_BYTES, type Schema, WIRE_TYPE } from './schema.js'
+import { type Field, isDefault, type Message, NO_BYTES, type Schema, WIRE_TYPE } from './schema.ts'
 
 const UINT32_MAX = 0xffff_ffff
 /** The weight of a varint's tenth byte, which is its last. */

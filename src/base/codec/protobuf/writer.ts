@@ -3,7 +3,7 @@
  * signatures are taken: fields in ascending order, shortest varints, no default values and no packed lists.
  */
 
-import { type Field, isDefault, type Message, type Schema } from './schema.js'
+import { type Field, isDefault, type Message, type Schema } from './schema.ts'
 
 /** Encodes a message in its canonical form. Absent fields are left out. */
 export function encodeMessage(schema: Schema, message: Message): Uint8Array<ArrayBuffer> {

@@ -3,7 +3,7 @@
  * and the root is the outputs root on which the next ledger agrees. Nodes and browsers share this file, and each passes
  * in its own BLAKE3. See protocols/receipts.md.
  */
-import type { AnswerKind, RequestAnswer } from '../../model/index.js'
+import type { AnswerKind, RequestAnswer } from '../../model/index.ts'
 
 /** BLAKE3-256 of the domain, a zero byte and the parts. */
 export type TaggedHash = (domain: string, ...parts: Uint8Array[]) => Uint8Array

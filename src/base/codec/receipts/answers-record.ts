@@ -3,10 +3,10 @@
  * the leaves of a Merkle tree, from which a node computes the outputs root and the path for each receipt. See
  * protocols/receipts.md.
  */
-import { taggedHash, toHex } from '../../crypto/index.js'
-import type { Hash } from '../../model/index.js'
-import { HASH_BYTES, hashToBytes } from '../canonical.js'
-import { AnswerHashes, type AnswersContext } from './answer-hashes.js'
+import { taggedHash, toHex } from '../../crypto/index.ts'
+import type { Hash } from '../../model/index.ts'
+import { HASH_BYTES, hashToBytes } from '../canonical.ts'
+import { AnswerHashes, type AnswersContext } from './answer-hashes.ts'
 
 export const answerHashes = new AnswerHashes((domain, ...parts) => hashToBytes(taggedHash(domain, ...parts)))
 

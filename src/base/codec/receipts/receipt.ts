@@ -2,10 +2,10 @@
  * Assembles receipts on the client, from a batch of signed requests and the answers and proof that a node has sent for
  * it. A receipt proves offline that the network gave an answer. Browsers load this file.
  */
-import type { BatchProof, PublicKey, Receipt, ReceiptBytes, RequestAnswer } from '../../model/index.js'
-import { orElse } from '../../util/thrown.js'
-import { CodecError } from '../error.js'
-import { decodeRequestBatch } from '../request-batch.js'
+import type { BatchProof, PublicKey, Receipt, ReceiptBytes, RequestAnswer } from '../../model/index.ts'
+import { orElse } from '../../util/thrown.ts'
+import { CodecError } from '../error.ts'
+import { decodeRequestBatch } from '../request-batch.ts'
 
 export const RECEIPT_FORMAT = 'hp-p2p/receipt/1'
 

@@ -1,5 +1,5 @@
-import type { Hash, PublicKey } from '../ids.js'
-import type { InputBase, InputRules } from './rules.js'
+import type { Hash, PublicKey } from '../ids.ts'
+import type { InputBase, InputRules } from './rules.ts'
 
 /** A user's signature over a batch of requests, and what the batch says. */
 export interface BatchSignature {

@@ -1,10 +1,10 @@
 /** The kinds of inputs. Each has a module beside this one, with its type and its rules. */
-import { BATCH_RULES, type BatchInput } from './batch.js'
-import type { InputRules } from './rules.js'
-import { SIGNED_RULES, type SignedInput } from './signed.js'
-import { UNSIGNED_RULES, type UnsignedInput } from './unsigned.js'
+import { BATCH_RULES, type BatchInput } from './batch.ts'
+import type { InputRules } from './rules.ts'
+import { SIGNED_RULES, type SignedInput } from './signed.ts'
+import { UNSIGNED_RULES, type UnsignedInput } from './unsigned.ts'
 
-export type { BatchOffer } from './batch.js'
+export type { BatchOffer } from './batch.ts'
 
 interface Inputs {
   unsigned: UnsignedInput

@@ -1,4 +1,4 @@
-import type { Hash, PublicKey } from '../ids.js'
+import type { Hash, PublicKey } from '../ids.ts'
 
 /** What every input has, in a queue as in a ledger. */
 export interface InputBase {

@@ -1,4 +1,4 @@
-import type { InputBase, InputRules } from './rules.js'
+import type { InputBase, InputRules } from './rules.ts'
 
 /** A user's signature over an input container, and what the container says. */
 export interface InputSignature {

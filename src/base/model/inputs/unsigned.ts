@@ -1,4 +1,4 @@
-import type { InputBase, InputRules } from './rules.js'
+import type { InputBase, InputRules } from './rules.ts'
 
 /** One message without a signature of its own. Only the node at which its user has logged in vouches for it. */
 export interface UnsignedInput extends InputBase {

@@ -1,8 +1,8 @@
 /** The types and helpers that the files of this folder share to bind C functions through the FFI package koffi. */
 
-import { errnoName } from '../../util/thrown.js'
-import type { SystemName } from './constants.js'
-import type { Libc } from './types.js'
+import { errnoName } from '../../util/thrown.ts'
+import type { SystemName } from './constants.ts'
+import type { Libc } from './types.ts'
 
 type Koffi = typeof import('koffi')
 

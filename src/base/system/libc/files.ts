@@ -4,9 +4,9 @@
  */
 
 import { closeSync, existsSync, openSync, readdirSync, writeSync } from 'node:fs'
-import { orElse } from '../../util/thrown.js'
-import { type Binders, bindFcntl, type CLibrary, systemError } from './binding.js'
-import { POSIX } from './constants.js'
+import { orElse } from '../../util/thrown.ts'
+import { type Binders, bindFcntl, type CLibrary, systemError } from './binding.ts'
+import { POSIX } from './constants.ts'
 
 // These constants of Linux are the same on every architecture that Node.js runs on.
 const MFD_CLOEXEC = 0x1

@@ -4,10 +4,10 @@
  */
 
 import { constants } from 'node:os'
-import { type Binders, bindFcntl, type CLibrary, systemError } from './binding.js'
-import { CONSTANTS, POSIX } from './constants.js'
-import { openPair, type Pair, SocketEnds } from './socket-ends.js'
-import type { MessageSocket, Received, Sent } from './types.js'
+import { type Binders, bindFcntl, type CLibrary, systemError } from './binding.ts'
+import { CONSTANTS, POSIX } from './constants.ts'
+import { openPair, type Pair, SocketEnds } from './socket-ends.ts'
+import type { MessageSocket, Received, Sent } from './types.ts'
 
 const { EINTR, EAGAIN, ENOBUFS, EPIPE, ECONNRESET } = constants.errno
 /** Linux's default. macOS gives 8 KiB to a stream, and limits a datagram to 2 KiB. */

@@ -3,9 +3,9 @@
  * the given descriptors, and reaps it. types.ts documents each call.
  */
 
-import { orElse } from '../../util/thrown.js'
-import { type Binders, bindFcntl, type CLibrary, systemError } from './binding.js'
-import { CONSTANTS, DARWIN, POSIX } from './constants.js'
+import { orElse } from '../../util/thrown.ts'
+import { type Binders, bindFcntl, type CLibrary, systemError } from './binding.ts'
+import { CONSTANTS, DARWIN, POSIX } from './constants.ts'
 
 const { POSIX_SPAWN_SETSIGDEF, POSIX_SPAWN_SETSIGMASK, WNOHANG } = POSIX
 /** Only Linux has this option of prctl(2). */

@@ -1,5 +1,5 @@
 import { closeSync } from 'node:fs'
-import { type CLibrary, systemError } from './binding.js'
+import { type CLibrary, systemError } from './binding.ts'
 
 export type Pair = [number, number]
 

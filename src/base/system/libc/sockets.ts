@@ -5,9 +5,9 @@
  */
 
 import { constants } from 'node:os'
-import { type Binders, type CLibrary, systemError } from './binding.js'
-import { LINUX, POSIX } from './constants.js'
-import { openPair, SocketEnds } from './socket-ends.js'
+import { type Binders, type CLibrary, systemError } from './binding.ts'
+import { LINUX, POSIX } from './constants.ts'
+import { openPair, SocketEnds } from './socket-ends.ts'
 
 const { AF_UNIX, SOCK_STREAM, POLLIN, SHUT_WR } = POSIX
 const { EINTR, EAGAIN, EPIPE, ECONNRESET } = constants.errno

@@ -1,7 +1,7 @@
 /** Bounded collections, and lists of waiters and listeners. */
-export { BoundedMap } from './bounded-map.js'
-export { Changes } from './changes.js'
-export { Counts } from './counts.js'
-export { Emitter } from './emitter.js'
-export { FairQueue } from './fair-queue.js'
-export { SetMap } from './set-map.js'
+export { BoundedMap } from './bounded-map.ts'
+export { Changes } from './changes.ts'
+export { Counts } from './counts.ts'
+export { Emitter } from './emitter.ts'
+export { FairQueue } from './fair-queue.ts'
+export { SetMap } from './set-map.ts'

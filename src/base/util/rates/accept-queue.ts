@@ -1,5 +1,5 @@
-import { FairQueue } from '../collections/index.js'
-import { TokenBucket } from './token-bucket.js'
+import { FairQueue } from '../collections/index.ts'
+import { TokenBucket } from './token-bucket.ts'
 
 const BURST = 20
 const POLL_MS = 20

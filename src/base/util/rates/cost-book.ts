@@ -15,9 +15,9 @@
  * but the pool "new" expects 200 ms.
  */
 
-import type { PublicKey } from '../../model/index.js'
-import { BoundedMap } from '../collections/index.js'
-import { addressGroupOf } from './address.js'
+import type { PublicKey } from '../../model/index.ts'
+import { BoundedMap } from '../collections/index.ts'
+import { addressGroupOf } from './address.ts'
 
 export const COST_LIMITS = {
   /** A proposal takes requests of one account for about this much time, and always its first input. */

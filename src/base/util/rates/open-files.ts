@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { orElse } from '../thrown.js'
+import { orElse } from '../thrown.ts'
 
 let known: number | null = null
 

@@ -1,4 +1,4 @@
-import { Counts } from '../collections/index.js'
+import { Counts } from '../collections/index.ts'
 
 /**
  * Divides a capacity, such as waiters, bytes or time, among origins: client addresses or IPv6 networks. A limit per

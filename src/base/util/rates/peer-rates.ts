@@ -1,7 +1,7 @@
-import type { PublicKey } from '../../model/index.js'
-import { BoundedMap } from '../collections/index.js'
-import { TimeShare } from './time-share.js'
-import { TokenBucket } from './token-bucket.js'
+import type { PublicKey } from '../../model/index.ts'
+import { BoundedMap } from '../collections/index.ts'
+import { TimeShare } from './time-share.ts'
+import { TokenBucket } from './token-bucket.ts'
 
 /** A rate limit for each peer or user. The limit outlives connections, so reconnecting does not refill it. */
 export class PeerRates {

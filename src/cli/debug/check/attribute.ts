@@ -6,11 +6,11 @@
  * with one property changed. If the result changes too, that property is a cause. A control trial changes nothing, and
  * so reveals the differences that come from races, which must not be blamed on a property.
  */
-import { type Cause, type Comparison, compareResults, type Difference } from '../../../storage/compare/index.js'
-import type { ScratchRun } from '../scratch-node.js'
-import { isWebServer, type Lab } from './lab.js'
-import type { Step } from './scenario.js'
-import { FIRST_WORLD, SECOND_WORLD, SEEDS, VARIATIONS, type World } from './world.js'
+import { type Cause, type Comparison, compareResults, type Difference } from '../../../storage/compare/index.ts'
+import type { ScratchRun } from '../scratch-node.ts'
+import { isWebServer, type Lab } from './lab.ts'
+import type { Step } from './scenario.ts'
+import { FIRST_WORLD, SECOND_WORLD, SEEDS, VARIATIONS, type World } from './world.ts'
 
 /**
  * The baseline of all trials. Its clock is frozen, but resumes after 10 s so that a contract that waits for a deadline

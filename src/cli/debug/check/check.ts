@@ -7,19 +7,19 @@
  * server has a check of its own (adapters/check-server.ts).
  */
 
-import { isFrame, splitFrames } from '../../../base/codec/frames.js'
-import { encodeLine } from '../../../client/frames.js'
-import { readsCanRemember } from '../../../users/reads/service/checked-reader.js'
-import { checkServer } from './adapters/check-server.js'
-import { tryAsReads } from './adapters/command-reads.js'
-import { compareWorlds } from './compare-worlds.js'
-import { isAllRefused } from './coverage.js'
-import { adaptedCommandOf, isWebServer, Lab, type Subject, settingsOf } from './lab.js'
-import type { Progress } from './progress.js'
-import type { CheckReport } from './report.js'
-import { idOf, planScenario, ROUNDS, toRequest } from './scenario.js'
-import { findStaleRead } from './stale-reads.js'
-import { FIRST_WORLD, SECOND_WORLD } from './world.js'
+import { isFrame, splitFrames } from '../../../base/codec/frames.ts'
+import { encodeLine } from '../../../client/frames.ts'
+import { readsCanRemember } from '../../../users/reads/service/checked-reader.ts'
+import { checkServer } from './adapters/check-server.ts'
+import { tryAsReads } from './adapters/command-reads.ts'
+import { compareWorlds } from './compare-worlds.ts'
+import { isAllRefused } from './coverage.ts'
+import { adaptedCommandOf, isWebServer, Lab, type Subject, settingsOf } from './lab.ts'
+import type { Progress } from './progress.ts'
+import type { CheckReport } from './report.ts'
+import { idOf, planScenario, ROUNDS, toRequest } from './scenario.ts'
+import { findStaleRead } from './stale-reads.ts'
+import { FIRST_WORLD, SECOND_WORLD } from './world.ts'
 
 export interface CheckRun {
   /** Undefined unless the developer has asked for a number. */

@@ -3,13 +3,13 @@
  * the code behind the refusal has not run. The same holds for a job whose time has not come.
  */
 
-import { isFrame, splitFrames } from '../../../base/codec/frames.js'
-import type { UserOutput } from '../../../base/model/index.js'
-import { isReservedKey } from '../../../base/model/reserved-keys.js'
-import { formatCount, listSome } from '../../../base/util/format.js'
-import { escapeText } from '../../../storage/compare/index.js'
-import { responseOf } from './adapters/browser.js'
-import type { Answers, CheckReport } from './report.js'
+import { isFrame, splitFrames } from '../../../base/codec/frames.ts'
+import type { UserOutput } from '../../../base/model/index.ts'
+import { isReservedKey } from '../../../base/model/reserved-keys.ts'
+import { formatCount, listSome } from '../../../base/util/format.ts'
+import { escapeText } from '../../../storage/compare/index.ts'
+import { responseOf } from './adapters/browser.ts'
+import type { Answers, CheckReport } from './report.ts'
 
 const LISTED_MAX = 8
 const QUOTED = { inputs: 3, lines: 6 }

@@ -1,6 +1,6 @@
 /** Formats the causes of a difference, for `hp-p2p check` and `hp-p2p replay`. */
-import { CAUSES, type Cause, describeComparison, USUAL_CAUSES } from '../../../storage/compare/index.js'
-import type { Leak } from './attribute.js'
+import { CAUSES, type Cause, describeComparison, USUAL_CAUSES } from '../../../storage/compare/index.ts'
+import type { Leak } from './attribute.ts'
 
 /** @param remedyOf may replace the usual remedy */
 export function describeLeak(leak: Leak, remedyOf?: (cause: Cause) => string | null | undefined): string[] {

@@ -5,9 +5,9 @@
  * Missed runs come first, so a job of every minute would keep a yearly one waiting for hundreds of ledgers. A job that
  * has filled a ledger has been checked enough, and is taken out of the schedule.
  */
-import { DAY_MS } from '../../../base/util/duration.js'
-import { Jobs } from '../../../sdk/node/jobs.js'
-import { idleStepAfter, type Step } from './scenario.js'
+import { DAY_MS } from '../../../base/util/duration.ts'
+import { Jobs } from '../../../sdk/node/jobs.ts'
+import { idleStepAfter, type Step } from './scenario.ts'
 
 /** This allows for dozens of functions, and ends the check of a schedule that never empties. */
 const LEDGERS_MAX = 60

@@ -4,11 +4,11 @@
  * Two worlds can exchange messages on the party line, the channel between a contract's instances on different nodes.
  */
 import { join } from 'node:path'
-import { adaptedOf, toArguments } from '../../../adapters/arguments.js'
-import { ADAPTER_FILE, type AdaptedCommand, type AdapterOptions, MIRROR_FOLDER } from '../../../adapters/options.js'
-import type { ConsensusConfig, PublicKey } from '../../../base/model/index.js'
-import { WIRE } from '../../../base/model/wire.js'
-import { removeTree } from '../../../base/util/remove-tree.js'
+import { adaptedOf, toArguments } from '../../../adapters/arguments.ts'
+import { ADAPTER_FILE, type AdaptedCommand, type AdapterOptions, MIRROR_FOLDER } from '../../../adapters/options.ts'
+import type { ConsensusConfig, PublicKey } from '../../../base/model/index.ts'
+import { WIRE } from '../../../base/model/wire.ts'
+import { removeTree } from '../../../base/util/remove-tree.ts'
 import {
   type CreateOptions,
   contractPaths,
@@ -16,16 +16,16 @@ import {
   loadConfig,
   type NodeConfig,
   variableOf
-} from '../../../config/index.js'
-import { type Execution, findSandboxLack, type SandboxFact } from '../../../contract/index.js'
-import { listOwnFiles } from '../../../contract/run/own-files.js'
-import { ScratchNode, type ScratchRun } from '../scratch-node.js'
-import { Browser } from './adapters/browser.js'
-import { takePrinted } from './adapters/server-starts.js'
-import { Progress } from './progress.js'
-import { keysOf, type Step } from './scenario.js'
-import { startInWorld } from './start-in-world.js'
-import { SEEDS, type World } from './world.js'
+} from '../../../config/index.ts'
+import { type Execution, findSandboxLack, type SandboxFact } from '../../../contract/index.ts'
+import { listOwnFiles } from '../../../contract/run/own-files.ts'
+import { ScratchNode, type ScratchRun } from '../scratch-node.ts'
+import { Browser } from './adapters/browser.ts'
+import { takePrinted } from './adapters/server-starts.ts'
+import { Progress } from './progress.ts'
+import { keysOf, type Step } from './scenario.ts'
+import { startInWorld } from './start-in-world.ts'
+import { SEEDS, type World } from './world.ts'
 
 /** This is probed once, before the first contract runs. */
 let machineLack: Promise<string | null> | undefined

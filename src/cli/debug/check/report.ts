@@ -1,8 +1,8 @@
 /** What `hp-p2p check` has found. `--json` prints it. */
-import type { Difference } from '../../../storage/compare/index.js'
-import type { Need } from './adapters/needs.js'
-import type { Leak } from './attribute.js'
-import type { JobsReport } from './jobs.js'
+import type { Difference } from '../../../storage/compare/index.ts'
+import type { Need } from './adapters/needs.ts'
+import type { Leak } from './attribute.ts'
+import type { JobsReport } from './jobs.ts'
 
 export interface CheckReport {
   ok: boolean

@@ -1,8 +1,8 @@
 /** The synthetic ledgers that `hp-p2p check` executes, built from the developer's sample inputs. */
-import { encodeFrame } from '../../../base/codec/frames.js'
-import { blake3, blake3Hex, createKeyPair, type KeyPair } from '../../../base/crypto/index.js'
-import type { PublicKey } from '../../../base/model/index.js'
-import type { Execution } from '../../../contract/index.js'
+import { encodeFrame } from '../../../base/codec/frames.ts'
+import { blake3, blake3Hex, createKeyPair, type KeyPair } from '../../../base/crypto/index.ts'
+import type { PublicKey } from '../../../base/model/index.ts'
+import type { Execution } from '../../../contract/index.ts'
 
 /** A Go map of two entries has the same order in three of four comparisons, so one round could miss it. */
 export const ROUNDS = 4

@@ -7,10 +7,10 @@
 import { mkdir, readdir, rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { MIRROR_FOLDER } from '../../../adapters/options.js'
-import { ifThere } from '../../../base/util/files.js'
-import { removeTree } from '../../../base/util/remove-tree.js'
-import type { Subject } from './lab.js'
+import { MIRROR_FOLDER } from '../../../adapters/options.ts'
+import { ifThere } from '../../../base/util/files.ts'
+import { removeTree } from '../../../base/util/remove-tree.ts'
+import type { Subject } from './lab.ts'
 
 /** A program whose bin/ can be installed apart from its initial state. */
 export interface Installable {

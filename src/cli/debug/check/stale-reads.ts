@@ -5,15 +5,15 @@
  */
 import { join } from 'node:path'
 import { pino } from 'pino'
-import { encodeLine } from '../../../client/frames.js'
-import { contractPaths } from '../../../config/index.js'
-import { createRunner } from '../../../engine/run/runner.js'
-import type { Difference } from '../../../storage/compare/index.js'
-import { CheckedReader } from '../../../users/reads/service/checked-reader.js'
-import type { ScratchNode } from '../scratch-node.js'
-import type { Lab } from './lab.js'
-import { planScenario } from './scenario.js'
-import { FIRST_WORLD, SECOND_WORLD } from './world.js'
+import { encodeLine } from '../../../client/frames.ts'
+import { contractPaths } from '../../../config/index.ts'
+import { createRunner } from '../../../engine/run/runner.ts'
+import type { Difference } from '../../../storage/compare/index.ts'
+import { CheckedReader } from '../../../users/reads/service/checked-reader.ts'
+import type { ScratchNode } from '../scratch-node.ts'
+import type { Lab } from './lab.ts'
+import { planScenario } from './scenario.ts'
+import { FIRST_WORLD, SECOND_WORLD } from './world.ts'
 
 /** Each read starts the program once more, after each ledger. */
 const INPUTS_MAX = 8

@@ -5,12 +5,12 @@
  */
 import { closeSync, openSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Execution } from '../../../contract/index.js'
-import { NO_PYTHON_CACHES } from '../../../contract/run/python.js'
-import type { SimulatedMachine } from '../../../contract/start/tracer.js'
-import type { Intercept, StartSpec } from '../../../contract/start/types.js'
-import { readWhole } from '../../../contract/temp-files.js'
-import type { World } from './world.js'
+import type { Execution } from '../../../contract/index.ts'
+import { NO_PYTHON_CACHES } from '../../../contract/run/python.ts'
+import type { SimulatedMachine } from '../../../contract/start/tracer.ts'
+import type { Intercept, StartSpec } from '../../../contract/start/types.ts'
+import { readWhole } from '../../../contract/temp-files.ts'
+import type { World } from './world.ts'
 
 /** The shift must be even, because the launcher recognizes output descriptors by their even numbers. */
 const SHIFT = 2

@@ -2,7 +2,7 @@
  * The simulated environments, or worlds, in which `hp-p2p check` runs a contract. A deterministic contract gives the
  * same result in all of them. `VARIATIONS` has one change for each known cause of non-determinism.
  */
-import type { Cause } from '../../../storage/compare/index.js'
+import type { Cause } from '../../../storage/compare/index.ts'
 
 /** Everything around a contract that may differ between two nodes. */
 export const FIRST_WORLD = {

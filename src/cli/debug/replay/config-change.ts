@@ -4,9 +4,9 @@
  * settings too, so not every difference means that the replay has diverged.
  */
 
-import type { ConsensusConfig } from '../../../base/model/index.js'
-import { patchOf, settingsOf } from '../../../contract/hotpocket/patch.js'
-import { escapeText } from '../../../storage/compare/index.js'
+import type { ConsensusConfig } from '../../../base/model/index.ts'
+import { patchOf, settingsOf } from '../../../contract/hotpocket/patch.ts'
+import { escapeText } from '../../../storage/compare/index.ts'
 
 const SHOWN_MAX = 8
 

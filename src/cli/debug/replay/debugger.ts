@@ -6,10 +6,10 @@
 import { spawn } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
-import { shellWord } from '../../../base/util/shell-word.js'
-import type { Exit } from '../../../contract/process/start.js'
-import { environmentOf, type Intercept, type RunningContract, type StartSpec } from '../../../contract/start/types.js'
-import { readWhole } from '../../../contract/temp-files.js'
+import { shellWord } from '../../../base/util/shell-word.ts'
+import type { Exit } from '../../../contract/process/start.ts'
+import { environmentOf, type Intercept, type RunningContract, type StartSpec } from '../../../contract/start/types.ts'
+import { readWhole } from '../../../contract/temp-files.ts'
 
 const STANDARD_STREAMS = 3
 /** A debugger is not held to the contract's limits. */

@@ -4,13 +4,13 @@
  */
 import { realpath } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { Hash } from '../../../base/model/index.js'
-import { contractPaths } from '../../../config/index.js'
-import type { AgreedContent } from '../../../storage/compare/index.js'
-import { EMPTY_ROOT, hashState, listCheckpoints } from '../../../storage/state/index.js'
-import { AuditError } from '../errors.js'
-import type { DirectoryCopy } from './copy.js'
-import type { LedgerSource } from './ledgers.js'
+import type { Hash } from '../../../base/model/index.ts'
+import { contractPaths } from '../../../config/index.ts'
+import type { AgreedContent } from '../../../storage/compare/index.ts'
+import { EMPTY_ROOT, hashState, listCheckpoints } from '../../../storage/state/index.ts'
+import { AuditError } from '../errors.ts'
+import type { DirectoryCopy } from './copy.ts'
+import type { LedgerSource } from './ledgers.ts'
 
 /** No candidate is used unless its files hash to the agreed root. */
 export class KeptStates {

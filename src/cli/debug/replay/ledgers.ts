@@ -3,7 +3,7 @@
  * so this file reads one ledger ahead, and yields each ledger together with its result.
  */
 import { rm } from 'node:fs/promises'
-import { EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.js'
+import { EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.ts'
 import type {
   AgreedResult,
   ConsensusConfig,
@@ -11,11 +11,11 @@ import type {
   Ledger,
   LedgerHeader,
   UserOutput
-} from '../../../base/model/index.js'
-import { newScratchPath, readRecoveries } from '../../../config/index.js'
-import { isSkipped } from '../../../engine/run/run.js'
-import { ArchiveReader } from '../../../operator/backup/archive.js'
-import { FrameQueue, LedgerFrames, ledgerFrameBytes } from '../../../operator/backup/ledger-frames.js'
+} from '../../../base/model/index.ts'
+import { newScratchPath, readRecoveries } from '../../../config/index.ts'
+import { isSkipped } from '../../../engine/run/run.ts'
+import { ArchiveReader } from '../../../operator/backup/archive.ts'
+import { FrameQueue, LedgerFrames, ledgerFrameBytes } from '../../../operator/backup/ledger-frames.ts'
 
 /** The ledgers of a node, running or not. */
 export interface LedgerSource {

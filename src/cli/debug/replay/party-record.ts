@@ -1,9 +1,9 @@
 /** Finds the record of `collect` and `median` among a ledger's outputs. The contract's library writes and reads it. */
-import { splitEvents } from '../../../base/codec/events/list.js'
-import type { UserOutput } from '../../../base/model/index.js'
-import { EVENTS_KEY } from '../../../base/model/reserved-keys.js'
-import { decodeRecord, RECORD_HEAD } from '../../../sdk/node/party-record.js'
-import { escapeText } from '../../../storage/compare/index.js'
+import { splitEvents } from '../../../base/codec/events/list.ts'
+import type { UserOutput } from '../../../base/model/index.ts'
+import { EVENTS_KEY } from '../../../base/model/reserved-keys.ts'
+import { decodeRecord, RECORD_HEAD } from '../../../sdk/node/party-record.ts'
+import { escapeText } from '../../../storage/compare/index.ts'
 
 /** Returns the record in base64, or undefined if there is none. */
 export function findPartyRecord(outputs: readonly UserOutput[] | null): string | undefined {

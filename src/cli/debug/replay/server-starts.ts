@@ -4,15 +4,15 @@
  * at the same ledgers, and to know when it has missed a restart and so cannot expect the agreed result.
  */
 
-import type { Hash, LedgerHeader } from '../../../base/model/index.js'
-import type { NodeConfig } from '../../../config/index.js'
-import type { Execution } from '../../../contract/index.js'
-import { lifetimeOf, periodOf } from '../../../contract/resident/lifetime.js'
-import { adapterOf } from '../../../contract/run/agreed-world.js'
-import { ASK_LIFE_MS, StartRequests } from '../../../engine/run/coordinated-restart.js'
-import { findProgram } from '../../../governance/deploy/store.js'
-import type { ScratchNode } from '../scratch-node.js'
-import type { AgreedLedger } from './ledgers.js'
+import type { Hash, LedgerHeader } from '../../../base/model/index.ts'
+import type { NodeConfig } from '../../../config/index.ts'
+import type { Execution } from '../../../contract/index.ts'
+import { lifetimeOf, periodOf } from '../../../contract/resident/lifetime.ts'
+import { adapterOf } from '../../../contract/run/agreed-world.ts'
+import { ASK_LIFE_MS, StartRequests } from '../../../engine/run/coordinated-restart.ts'
+import { findProgram } from '../../../governance/deploy/store.ts'
+import type { ScratchNode } from '../scratch-node.ts'
+import type { AgreedLedger } from './ledgers.ts'
 
 /** A node asks for a restart after its first new ledger, so only a few pass before one runs that request. */
 const UNRECORDED_LEDGERS_MAX = 4

@@ -5,9 +5,9 @@
 
 import { existsSync } from 'node:fs'
 import { basename } from 'node:path'
-import { ADAPTER_NAMES, type AdapterName, type AdapterOptions } from '../../../adapters/options.js'
-import type { Notice } from '../../../client/node.js'
-import type { Cause } from '../../../storage/compare/index.js'
+import { ADAPTER_NAMES, type AdapterName, type AdapterOptions } from '../../../adapters/options.ts'
+import type { Notice } from '../../../client/node.ts'
+import type { Cause } from '../../../storage/compare/index.ts'
 
 export const ADAPTER_HINT =
   'note: the program has answered nothing; if it was not written for Hot Pocket, add `--adapter stdio` for a program that reads standard input, or `--adapter http` for a web server (docs/adapters.md)'

@@ -9,13 +9,13 @@
 import { execFile } from 'node:child_process'
 import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
-import { BYTECODE } from '../../../adapters/data.js'
-import { makeDirs } from '../../../base/util/files.js'
-import { CONTRACT_PATH } from '../../../contract/process/command.js'
-import { describeFile } from '../../../governance/programs/files.js'
-import type { Listing } from '../../../governance/programs/listing.js'
-import { CONTRACT_BYTES_MAX, CONTRACT_FILES_MAX, type ProgramCommand } from '../../../governance/programs/manifest.js'
-import { type Adapter, findInstalled, mergeListings } from './wrap.js'
+import { BYTECODE } from '../../../adapters/data.ts'
+import { makeDirs } from '../../../base/util/files.ts'
+import { CONTRACT_PATH } from '../../../contract/process/command.ts'
+import { describeFile } from '../../../governance/programs/files.ts'
+import type { Listing } from '../../../governance/programs/listing.ts'
+import { CONTRACT_BYTES_MAX, CONTRACT_FILES_MAX, type ProgramCommand } from '../../../governance/programs/manifest.ts'
+import { type Adapter, findInstalled, mergeListings } from './wrap.ts'
 
 /** Reads pairs of a source and its name, and prints the files that it has made. It runs none of the sources. */
 const COMPILE = `

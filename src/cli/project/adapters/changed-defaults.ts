@@ -5,9 +5,9 @@
  *
  * To change a default, add a row to `CHANGES`. Where an option gives the former behaviour, use `ofSwitch`.
  */
-import { placeLocalPaths } from '../../../adapters/local.js'
-import type { AdaptedCommand, AdapterName, AdapterOptions } from '../../../adapters/options.js'
-import { findAdapterRelease } from '../../../adapters/release.js'
+import { placeLocalPaths } from '../../../adapters/local.ts'
+import type { AdaptedCommand, AdapterName, AdapterOptions } from '../../../adapters/options.ts'
+import { findAdapterRelease } from '../../../adapters/release.ts'
 
 export interface Adapted extends AdaptedCommand {
   /** The minor version of its adapter: 12 is release 0.12. */

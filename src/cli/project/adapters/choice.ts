@@ -1,9 +1,9 @@
 /** How a user asks for an adapter: by `--adapter`, or in contract.json. */
 import { InvalidArgumentError, Option } from 'commander'
-import { ADAPTER_NAMES, type AdapterName, type AdapterOptions, checkOption } from '../../../adapters/options.js'
-import { orElse } from '../../../base/util/thrown.js'
-import { isJsonObject, showValue, WrongValue } from '../../../config/specs.js'
-import { usageError } from '../../errors.js'
+import { ADAPTER_NAMES, type AdapterName, type AdapterOptions, checkOption } from '../../../adapters/options.ts'
+import { orElse } from '../../../base/util/thrown.ts'
+import { isJsonObject, showValue, WrongValue } from '../../../config/specs.ts'
+import { usageError } from '../../errors.ts'
 
 export type AdapterChoice = AdapterName | 'none'
 

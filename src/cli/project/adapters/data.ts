@@ -6,15 +6,15 @@
 
 import { lstat, writeFile } from 'node:fs/promises'
 import { join, posix } from 'node:path'
-import { DATA_PATHS_MAX, FOLDER_MARK, isDataPath, SEED_DATA } from '../../../adapters/data.js'
-import { ifThere, makeDirs, statOrNull } from '../../../base/util/files.js'
-import { isWithin } from '../../../base/util/is-within.js'
-import { showValue, WrongValue } from '../../../config/specs.js'
-import { describeFile, listBelow } from '../../../governance/programs/files.js'
-import { isLeftOut } from '../../../governance/programs/left-out.js'
-import type { Listing } from '../../../governance/programs/listing.js'
-import { byPath, hasBelow, linkEntry } from '../../../governance/programs/manifest.js'
-import { CliError } from '../../errors.js'
+import { DATA_PATHS_MAX, FOLDER_MARK, isDataPath, SEED_DATA } from '../../../adapters/data.ts'
+import { ifThere, makeDirs, statOrNull } from '../../../base/util/files.ts'
+import { isWithin } from '../../../base/util/is-within.ts'
+import { showValue, WrongValue } from '../../../config/specs.ts'
+import { describeFile, listBelow } from '../../../governance/programs/files.ts'
+import { isLeftOut } from '../../../governance/programs/left-out.ts'
+import type { Listing } from '../../../governance/programs/listing.ts'
+import { byPath, hasBelow, linkEntry } from '../../../governance/programs/manifest.ts'
+import { CliError } from '../../errors.ts'
 
 const withoutSlash = (path: string): string => path.replace(/\/$/, '')
 

@@ -3,12 +3,12 @@
  *
  * Invariant: an operator who deploys the same project after the quorum gets the same arguments, and so the same hash.
  */
-import { adaptedOf, toArguments } from '../../../adapters/arguments.js'
-import { ADAPTER_FILE } from '../../../adapters/options.js'
-import type { ContractManifest } from '../../../governance/programs/manifest.js'
-import { choosesFirstPort, findRelease } from './changed-defaults.js'
-import { choosePortRule, type Program } from './port-rule.js'
-import { beginTimes, type Network } from './times-rule.js'
+import { adaptedOf, toArguments } from '../../../adapters/arguments.ts'
+import { ADAPTER_FILE } from '../../../adapters/options.ts'
+import type { ContractManifest } from '../../../governance/programs/manifest.ts'
+import { choosesFirstPort, findRelease } from './changed-defaults.ts'
+import { choosePortRule, type Program } from './port-rule.ts'
+import { beginTimes, type Network } from './times-rule.ts'
 
 /** Returns the program that is to replace `current`, and what its operator should know. */
 export async function addDeployOptions(

@@ -3,13 +3,13 @@
  * in `--contract app.py --adapter http`.
  */
 import { extname, resolve } from 'node:path'
-import { findInPath, isExecutable } from '../../../base/util/executable.js'
-import { isFile } from '../../../base/util/files.js'
-import { isInSystem } from '../../../contract/sandbox/system-paths.js'
-import type { ProgramCommand } from '../../../governance/programs/manifest.js'
-import { CliError } from '../../errors.js'
-import { checkProgram, findInstalledPath, OwnFiles, splitOption } from '../../operator/own-program.js'
-import { splitWords } from './choice.js'
+import { findInPath, isExecutable } from '../../../base/util/executable.ts'
+import { isFile } from '../../../base/util/files.ts'
+import { isInSystem } from '../../../contract/sandbox/system-paths.ts'
+import type { ProgramCommand } from '../../../governance/programs/manifest.ts'
+import { CliError } from '../../errors.ts'
+import { checkProgram, findInstalledPath, OwnFiles, splitOption } from '../../operator/own-program.ts'
+import { splitWords } from './choice.ts'
 
 /** The interpreter for each file extension. A WASI module needs none, because the adapter runs it. */
 export const RUNNERS: Record<string, string[]> = {

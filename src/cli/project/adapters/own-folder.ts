@@ -4,9 +4,9 @@
  */
 import { readdir } from 'node:fs/promises'
 import { basename, dirname, extname, join } from 'node:path'
-import type { AdapterName } from '../../../adapters/options.js'
-import { CONTRACT_JSON } from '../contract-json.js'
-import { RUNNERS } from './lone-program.js'
+import type { AdapterName } from '../../../adapters/options.ts'
+import { CONTRACT_JSON } from '../contract-json.ts'
+import { RUNNERS } from './lone-program.ts'
 
 const MAIN_FILE = /^(app|server|main|index)\.(py|[cm]?js)$/
 const NODE_PARTS = ['node_modules', 'views', 'routes']

@@ -1,8 +1,8 @@
 /** Keeps a deploy from moving a server's users to another port, by a new adapter or by a port that its command adds. */
-import { adaptedOf } from '../../../adapters/arguments.js'
-import { BYTECODE, SEED_DATA } from '../../../adapters/data.js'
-import { findNamedPorts, type PortRule } from '../../../adapters/http/port-choice.js'
-import { ADAPTER_FILE } from '../../../adapters/options.js'
+import { adaptedOf } from '../../../adapters/arguments.ts'
+import { BYTECODE, SEED_DATA } from '../../../adapters/data.ts'
+import { findNamedPorts, type PortRule } from '../../../adapters/http/port-choice.ts'
+import { ADAPTER_FILE } from '../../../adapters/options.ts'
 
 export interface Program {
   args: string[]

@@ -1,15 +1,15 @@
 /** Keeps seed data out of the programs that `new` and `deploy` make. src/governance/programs/seed-data.ts says why. */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { FOLDER_MARK, innerPathOf, isProvided, provideData } from '../../../adapters/data.js'
-import type { Hash } from '../../../base/model/index.js'
-import { makeDirs } from '../../../base/util/files.js'
-import { contractPaths } from '../../../config/index.js'
-import { describeFile } from '../../../governance/programs/files.js'
-import { byPath, type ContractFile, manifestHash, type ProgramCommand } from '../../../governance/programs/manifest.js'
-import { isSeedContent, removeSeedContent } from '../../../governance/programs/seed-data.js'
-import type { Program } from '../prepare.js'
-import { unwrap } from './wrap.js'
+import { FOLDER_MARK, innerPathOf, isProvided, provideData } from '../../../adapters/data.ts'
+import type { Hash } from '../../../base/model/index.ts'
+import { makeDirs } from '../../../base/util/files.ts'
+import { contractPaths } from '../../../config/index.ts'
+import { describeFile } from '../../../governance/programs/files.ts'
+import { byPath, type ContractFile, manifestHash, type ProgramCommand } from '../../../governance/programs/manifest.ts'
+import { isSeedContent, removeSeedContent } from '../../../governance/programs/seed-data.ts'
+import type { Program } from '../prepare.ts'
+import { unwrap } from './wrap.ts'
 
 type Files = Pick<Program, 'manifest' | 'sourceOf'>
 

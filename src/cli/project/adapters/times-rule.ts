@@ -5,9 +5,9 @@
  * The decision becomes part of the program, so that every node and every replay follows it.
  */
 import { join } from 'node:path'
-import { type AdaptedCommand, wantsTimes } from '../../../adapters/options.js'
-import { TIMES_FILE } from '../../../base/model/times-file.js'
-import { statOrNull } from '../../../base/util/files.js'
+import { type AdaptedCommand, wantsTimes } from '../../../adapters/options.ts'
+import { TIMES_FILE } from '../../../base/model/times-file.ts'
+import { statOrNull } from '../../../base/util/files.ts'
 
 /** What a deploy knows of the network, from the node that it asks. */
 export interface Network {

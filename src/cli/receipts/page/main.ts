@@ -1,7 +1,7 @@
 /** The script of the page that `hp-p2p verify --page` prints. All that comes from a receipt is put in as text. */
-import { decodeSavedText, NOT_UTF8 } from '../../../base/util/saved-text.js'
-import { FILE_BYTES_MAX } from '../saved-receipts.js'
-import { judge, notProven, type ReceiptVerdict } from './verdict.js'
+import { decodeSavedText, NOT_UTF8 } from '../../../base/util/saved-text.ts'
+import { FILE_BYTES_MAX } from '../saved-receipts.ts'
+import { judge, notProven, type ReceiptVerdict } from './verdict.ts'
 
 const form = document.querySelector('form') as HTMLFormElement
 const verdicts = document.getElementById('verdicts') as HTMLElement

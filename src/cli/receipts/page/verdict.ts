@@ -1,10 +1,10 @@
 /** Says in words what a receipt proves, for an auditor who knows nothing of ledgers. */
 
-import { NETWORK_ID_RULE } from '../../../base/model/network-id.js'
-import { formatCount } from '../../../base/util/format.js'
-import { type Proven, ReceiptError, verifyReceipt } from '../../../client/receipts/verify.js'
-import { readPastedId } from '../../terminal/pasted.js'
-import { findReceipts } from '../saved-receipts.js'
+import { NETWORK_ID_RULE } from '../../../base/model/network-id.ts'
+import { formatCount } from '../../../base/util/format.ts'
+import { type Proven, ReceiptError, verifyReceipt } from '../../../client/receipts/verify.ts'
+import { readPastedId } from '../../terminal/pasted.ts'
+import { findReceipts } from '../saved-receipts.ts'
 
 export interface ReceiptVerdict {
   kind: 'proven' | 'refused' | 'unproven'

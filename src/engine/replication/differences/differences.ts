@@ -12,18 +12,18 @@
  */
 
 import type { Logger } from 'pino'
-import { EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.js'
-import type { Agreement, DifferenceStatus } from '../../../base/model/differences.js'
-import type { AgreedResult } from '../../../base/model/index.js'
-import { BoundedMap } from '../../../base/util/collections/index.js'
-import { LOG_EVENT } from '../../../base/util/log-events.js'
-import { pause } from '../../../base/util/pause.js'
-import { TokenBucket } from '../../../base/util/rates/token-bucket.js'
-import { shellWord } from '../../../base/util/shell-word.js'
-import type { NodeConfig } from '../../../config/index.js'
-import { Fetch, optionsOf } from '../../../network/fetch/fetch.js'
-import type { Turn } from '../../../network/fetch/race.js'
-import { type Network, RequestError } from '../../../network/index.js'
+import { EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.ts'
+import type { Agreement, DifferenceStatus } from '../../../base/model/differences.ts'
+import type { AgreedResult } from '../../../base/model/index.ts'
+import { BoundedMap } from '../../../base/util/collections/index.ts'
+import { LOG_EVENT } from '../../../base/util/log-events.ts'
+import { pause } from '../../../base/util/pause.ts'
+import { TokenBucket } from '../../../base/util/rates/token-bucket.ts'
+import { shellWord } from '../../../base/util/shell-word.ts'
+import type { NodeConfig } from '../../../config/index.ts'
+import { Fetch, optionsOf } from '../../../network/fetch/fetch.ts'
+import type { Turn } from '../../../network/fetch/race.ts'
+import { type Network, RequestError } from '../../../network/index.ts'
 import {
   compareResults,
   describeAgainstAgreed,
@@ -34,13 +34,13 @@ import {
   type Result,
   type ResultParts,
   USUAL_CAUSES
-} from '../../../storage/compare/index.js'
-import type { LedgerStore } from '../../../storage/ledger/index.js'
-import type { StateStore } from '../../../storage/state/index.js'
-import { isConfirmed, isSame, type Run } from '../../run/run.js'
-import type { Chain } from '../driver/chain.js'
-import type { PeerChoice } from '../fetch/peer-choice.js'
-import { ANSWER_BYTES, answerRequest, REQUEST_BYTES, remoteResult } from './wire.js'
+} from '../../../storage/compare/index.ts'
+import type { LedgerStore } from '../../../storage/ledger/index.ts'
+import type { StateStore } from '../../../storage/state/index.ts'
+import { isConfirmed, isSame, type Run } from '../../run/run.ts'
+import type { Chain } from '../driver/chain.ts'
+import type { PeerChoice } from '../fetch/peer-choice.ts'
+import { ANSWER_BYTES, answerRequest, REQUEST_BYTES, remoteResult } from './wire.ts'
 
 const SERVICE = 'result'
 /** Peers ask within a few round trips of the ledger, so few results are kept, and not for long. */

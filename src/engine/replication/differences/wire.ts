@@ -3,11 +3,11 @@
  * first a summary, then the block hashes of one item, then one block. protocols/sync.md specifies it.
  */
 
-import { bytesToHex, CodecError, decodeCanonical, HASH_BYTES, hexToBytes } from '../../../base/codec/index.js'
-import * as pb from '../../../base/codec/pb/result.js'
-import { readRequest } from '../../../network/fetch/read-request.js'
-import { BLOCKS_MAX, CHANGES_MAX, ITEM_KINDS, type Result } from '../../../storage/compare/index.js'
-import { BLOCK_BYTES } from '../../../storage/state/index.js'
+import { bytesToHex, CodecError, decodeCanonical, HASH_BYTES, hexToBytes } from '../../../base/codec/index.ts'
+import * as pb from '../../../base/codec/pb/result.ts'
+import { readRequest } from '../../../network/fetch/read-request.ts'
+import { BLOCKS_MAX, CHANGES_MAX, ITEM_KINDS, type Result } from '../../../storage/compare/index.ts'
+import { BLOCK_BYTES } from '../../../storage/state/index.ts'
 
 export const REQUEST_BYTES = 4096
 /** A summary fits even if all its paths have the greatest length. */

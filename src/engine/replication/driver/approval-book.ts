@@ -15,10 +15,10 @@ import {
   SIGNING_DOMAINS,
   type Signed,
   signPayload
-} from '../../../base/codec/index.js'
-import type { Signer } from '../../../base/crypto/index.js'
-import type { ApprovalList, ConfigApproval, ConsensusConfig, Hash, PublicKey } from '../../../base/model/index.js'
-import { type ApprovalTip, chooseCarried, isCurrent } from '../../../consensus/approvals.js'
+} from '../../../base/codec/index.ts'
+import type { Signer } from '../../../base/crypto/index.ts'
+import type { ApprovalList, ConfigApproval, ConsensusConfig, Hash, PublicKey } from '../../../base/model/index.ts'
+import { type ApprovalTip, chooseCarried, isCurrent } from '../../../consensus/approvals.ts'
 
 /**
  * A list is valid for this many ledgers or this long, whichever ends later. Ledgers may be milliseconds or hours apart.

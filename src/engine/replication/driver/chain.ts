@@ -5,10 +5,10 @@
  */
 
 import type { Logger } from 'pino'
-import type { ConsensusConfig, PublicKey } from '../../../base/model/index.js'
-import { formatCount } from '../../../base/util/format.js'
-import type { ClosedLedger, ConfigDates, LedgerStore } from '../../../storage/ledger/index.js'
-import { type AgreedChain, LEDGER_STAGES, type LedgerListener, type LedgerStage } from '../../api/engine.js'
+import type { ConsensusConfig, PublicKey } from '../../../base/model/index.ts'
+import { formatCount } from '../../../base/util/format.ts'
+import type { ClosedLedger, ConfigDates, LedgerStore } from '../../../storage/ledger/index.ts'
+import { type AgreedChain, LEDGER_STAGES, type LedgerListener, type LedgerStage } from '../../api/engine.ts'
 
 /** Names the fields that differ, with the new value of each number. */
 function listChanges(before: ConsensusConfig, after: ConsensusConfig): string[] {

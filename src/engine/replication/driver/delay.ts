@@ -3,7 +3,7 @@
  * adapts its timing to it.
  */
 
-import type { PublicKey } from '../../../base/model/index.js'
+import type { PublicKey } from '../../../base/model/index.ts'
 
 /** Pings are seconds apart, so their results are read no more often than this. */
 const FRESH_MS = 1000

@@ -9,15 +9,15 @@
  * Consecutive messages share one sync of the journal, and consecutive ledgers one sync of the store.
  */
 
-import { encodeConsensusMessage } from '../../../base/codec/index.js'
-import { WIRE } from '../../../base/model/wire.js'
-import type { Consensus } from '../../../consensus/consensus.js'
-import type { ConsensusEffect, ConsensusEvent } from '../../../consensus/events.js'
-import type { ClosedLedger } from '../../../storage/ledger/index.js'
-import { QuorumDelay } from './delay.js'
-import type { ConsensusDriverOptions, DriverPartners } from './driver-options.js'
-import type { GossipIntake } from './gossip-intake.js'
-import type { OwnMessage, OwnMessages } from './own-messages.js'
+import { encodeConsensusMessage } from '../../../base/codec/index.ts'
+import { WIRE } from '../../../base/model/wire.ts'
+import type { Consensus } from '../../../consensus/consensus.ts'
+import type { ConsensusEffect, ConsensusEvent } from '../../../consensus/events.ts'
+import type { ClosedLedger } from '../../../storage/ledger/index.ts'
+import { QuorumDelay } from './delay.ts'
+import type { ConsensusDriverOptions, DriverPartners } from './driver-options.ts'
+import type { GossipIntake } from './gossip-intake.ts'
+import type { OwnMessage, OwnMessages } from './own-messages.ts'
 
 /** What the effects need of the driver. */
 interface Driver {

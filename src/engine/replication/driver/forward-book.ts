@@ -23,14 +23,14 @@ import {
   partHashOf,
   SIGNING_DOMAINS,
   type Signed
-} from '../../../base/codec/index.js'
-import { inputIdOf } from '../../../base/codec/input-id.js'
-import { challengeOf } from '../../../base/codec/user-proof.js'
-import type { Hash, ProposalInput, ProposalUser, PublicKey } from '../../../base/model/index.js'
-import { hasSession, signatureOf } from '../../../base/model/inputs/index.js'
-import { BoundedMap } from '../../../base/util/collections/index.js'
-import type { PendingInput, Selection } from '../../mempool/types.js'
-import type { UserProofs } from './user-proofs.js'
+} from '../../../base/codec/index.ts'
+import { inputIdOf } from '../../../base/codec/input-id.ts'
+import { challengeOf } from '../../../base/codec/user-proof.ts'
+import type { Hash, ProposalInput, ProposalUser, PublicKey } from '../../../base/model/index.ts'
+import { hasSession, signatureOf } from '../../../base/model/inputs/index.ts'
+import { BoundedMap } from '../../../base/util/collections/index.ts'
+import type { PendingInput, Selection } from '../../mempool/types.ts'
+import type { UserProofs } from './user-proofs.ts'
 
 /** A forward with a valid signature and valid proofs. */
 export interface Forward {

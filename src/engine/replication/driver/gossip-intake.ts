@@ -30,18 +30,18 @@ import {
   type Signed,
   signingBytes,
   voteBytes
-} from '../../../base/codec/index.js'
-import { verifySignature } from '../../../base/crypto/index.js'
-import type { Hash, PublicKey, Vote, VoteSet } from '../../../base/model/index.js'
-import { WIRE } from '../../../base/model/wire.js'
-import { wireNeededBy } from '../../../base/model/wire-needs.js'
-import type { Consensus } from '../../../consensus/consensus.js'
-import type { ConsensusEvent } from '../../../consensus/events.js'
-import type { GossipValidation } from '../../../network/index.js'
-import { EVIDENCE_LEDGERS, type EvidenceChain, EvidenceStore } from './evidence-store.js'
-import { HeardMessages } from './heard-messages.js'
-import { openProposal, partNamesOf } from './proposal-parts.js'
-import type { ProposalPool } from './proposal-pool.js'
+} from '../../../base/codec/index.ts'
+import { verifySignature } from '../../../base/crypto/index.ts'
+import type { Hash, PublicKey, Vote, VoteSet } from '../../../base/model/index.ts'
+import { WIRE } from '../../../base/model/wire.ts'
+import { wireNeededBy } from '../../../base/model/wire-needs.ts'
+import type { Consensus } from '../../../consensus/consensus.ts'
+import type { ConsensusEvent } from '../../../consensus/events.ts'
+import type { GossipValidation } from '../../../network/index.ts'
+import { EVIDENCE_LEDGERS, type EvidenceChain, EvidenceStore } from './evidence-store.ts'
+import { HeardMessages } from './heard-messages.ts'
+import { openProposal, partNamesOf } from './proposal-parts.ts'
+import type { ProposalPool } from './proposal-pool.ts'
 
 export interface GossipIntakeOptions {
   networkId: Hash

@@ -3,8 +3,8 @@
  * limits how often the same message is relayed again.
  */
 
-import type { Signed } from '../../../base/codec/index.js'
-import { BoundedMap } from '../../../base/util/collections/index.js'
+import type { Signed } from '../../../base/codec/index.ts'
+import { BoundedMap } from '../../../base/util/collections/index.ts'
 
 /** Limits the messages remembered per seq. The nearby rounds of all validators together need fewer. */
 const HEARD_MAX = 8192

@@ -7,9 +7,9 @@ import { fdatasync, writeSync } from 'node:fs'
 import { type FileHandle, open, rename } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { promisify } from 'node:util'
-import { type FileLoss, WatchedFile } from '../../../base/system/watched-file.js'
-import { syncDir } from '../../../base/util/durable-file.js'
-import { Mutex } from '../../../base/util/mutex.js'
+import { type FileLoss, WatchedFile } from '../../../base/system/watched-file.ts'
+import { syncDir } from '../../../base/util/durable-file.ts'
+import { Mutex } from '../../../base/util/mutex.ts'
 
 export interface JournalFile {
   read(): Promise<Uint8Array>

@@ -18,10 +18,10 @@ import {
   KEY_BYTES,
   PROPOSAL_LIMITS,
   unlessMalformed
-} from '../../../base/codec/index.js'
-import * as pb from '../../../base/codec/pb/journal.js'
-import { CHECKSUM_BYTES, checksumOf } from '../../../base/crypto/index.js'
-import type { Hash, PublicKey } from '../../../base/model/index.js'
+} from '../../../base/codec/index.ts'
+import * as pb from '../../../base/codec/pb/journal.ts'
+import { CHECKSUM_BYTES, checksumOf } from '../../../base/crypto/index.ts'
+import type { Hash, PublicKey } from '../../../base/model/index.ts'
 
 const VERSION = 5
 /** Later versions have only added kinds of records. */

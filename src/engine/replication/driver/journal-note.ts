@@ -9,14 +9,14 @@
  */
 
 import type { Logger } from 'pino'
-import { networkIdOf } from '../../../base/codec/index.js'
-import type { PublicKey } from '../../../base/model/index.js'
-import { exists } from '../../../base/util/files.js'
-import type { AbstentionReason, JournalLoss } from '../../../consensus/abstention.js'
-import type { LedgerStore } from '../../../storage/ledger/index.js'
-import type { LedgerListener } from '../../api/engine.js'
-import type { ConsensusDriver } from './consensus-driver.js'
-import { Journal, openJournalFile } from './journal.js'
+import { networkIdOf } from '../../../base/codec/index.ts'
+import type { PublicKey } from '../../../base/model/index.ts'
+import { exists } from '../../../base/util/files.ts'
+import type { AbstentionReason, JournalLoss } from '../../../consensus/abstention.ts'
+import type { LedgerStore } from '../../../storage/ledger/index.ts'
+import type { LedgerListener } from '../../api/engine.ts'
+import type { ConsensusDriver } from './consensus-driver.ts'
+import { Journal, openJournalFile } from './journal.ts'
 
 const JOURNAL = 'journal'
 /** A loss that is dated further ahead was noted by a wrong clock, and could make the node abstain for years. */

@@ -9,10 +9,10 @@
 
 import { randomBytes } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
-import * as pb from '../../../base/codec/pb/journal.js'
-import type { Hash, PublicKey } from '../../../base/model/index.js'
-import type { SetAside } from '../../../base/util/set-aside.js'
-import type { JournalFile } from './journal-file.js'
+import * as pb from '../../../base/codec/pb/journal.ts'
+import type { Hash, PublicKey } from '../../../base/model/index.ts'
+import type { SetAside } from '../../../base/util/set-aside.ts'
+import type { JournalFile } from './journal-file.ts'
 import {
   checkOwner,
   encodeOwner,
@@ -22,10 +22,10 @@ import {
   marksOf,
   parseJournal,
   SALT_BYTES
-} from './journal-format.js'
+} from './journal-format.ts'
 
-export { type JournalFile, openJournalFile } from './journal-file.js'
-export { JournalError, type JournalRecord } from './journal-format.js'
+export { type JournalFile, openJournalFile } from './journal-file.ts'
+export { JournalError, type JournalRecord } from './journal-format.ts'
 
 /** A journal longer than this is compacted after the next ledger closes. */
 const RESET_BYTES = 4 * 1024 * 1024

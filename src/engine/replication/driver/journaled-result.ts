@@ -5,9 +5,9 @@
  */
 
 import { readFile } from 'node:fs/promises'
-import { ifThere } from '../../../base/util/files.js'
-import type { LedgerStore } from '../../../storage/ledger/index.js'
-import { readSoundRecords } from './journal-format.js'
+import { ifThere } from '../../../base/util/files.ts'
+import type { LedgerStore } from '../../../storage/ledger/index.ts'
+import { readSoundRecords } from './journal-format.ts'
 
 /**
  * Gives the store back its last result, if a power cut has left it only in the journal. The result depends on no other

@@ -25,14 +25,14 @@ import {
   type ProposalMessage,
   partHashOf,
   type Signed
-} from '../../../base/codec/index.js'
-import type { ConsensusConfig, Hash, Proposal, PublicKey, Vote } from '../../../base/model/index.js'
-import type { AbstentionReason } from '../../../consensus/abstention.js'
-import { closeLedger, type LedgerTip } from '../../../consensus/close-ledger.js'
-import type { Journaled, Lock } from '../../../consensus/events.js'
-import { type Journal, JournalError, type JournalRecord } from './journal.js'
-import { openProposal, partNamesOf } from './proposal-parts.js'
-import type { ProposalPool } from './proposal-pool.js'
+} from '../../../base/codec/index.ts'
+import type { ConsensusConfig, Hash, Proposal, PublicKey, Vote } from '../../../base/model/index.ts'
+import type { AbstentionReason } from '../../../consensus/abstention.ts'
+import { closeLedger, type LedgerTip } from '../../../consensus/close-ledger.ts'
+import type { Journaled, Lock } from '../../../consensus/events.ts'
+import { type Journal, JournalError, type JournalRecord } from './journal.ts'
+import { openProposal, partNamesOf } from './proposal-parts.ts'
+import type { ProposalPool } from './proposal-pool.ts'
 
 /** A vote of this validator, with its form on the wire. */
 export interface OwnVote {

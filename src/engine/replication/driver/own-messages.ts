@@ -10,12 +10,12 @@ import {
   SIGNING_DOMAINS,
   signPayload,
   voteBytes
-} from '../../../base/codec/index.js'
-import type { Hash, PublicKey } from '../../../base/model/index.js'
-import type { ConsensusEffect, ConsensusEvent, Lock } from '../../../consensus/events.js'
-import type { ConsensusDriverOptions } from './driver-options.js'
-import { addLock, addProposal, addVote, type OwnVote, type Restored } from './journaled.js'
-import type { OwnProposal, ProposalDraft } from './proposal-pool.js'
+} from '../../../base/codec/index.ts'
+import type { Hash, PublicKey } from '../../../base/model/index.ts'
+import type { ConsensusEffect, ConsensusEvent, Lock } from '../../../consensus/events.ts'
+import type { ConsensusDriverOptions } from './driver-options.ts'
+import { addLock, addProposal, addVote, type OwnVote, type Restored } from './journaled.ts'
+import type { OwnProposal, ProposalDraft } from './proposal-pool.ts'
 
 type Effect<Type> = Extract<ConsensusEffect, { type: Type }>
 

@@ -1,5 +1,5 @@
-import type { Selection } from '../../mempool/types.js'
-import type { Forward } from './forward-book.js'
+import type { Selection } from '../../mempool/types.ts'
+import type { Forward } from './forward-book.ts'
 
 /** What a proposal contains: own users with their inputs, and what observers have forwarded. */
 export interface ProposalContent extends Selection {

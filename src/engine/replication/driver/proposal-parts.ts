@@ -14,11 +14,11 @@ import {
   type ProposalPayload,
   proposalHashOf,
   SIGNING_DOMAINS
-} from '../../../base/codec/index.js'
-import type { Hash, Proposal, ProposalInput, ProposalUser, PublicKey } from '../../../base/model/index.js'
-import { hasSession } from '../../../base/model/inputs/index.js'
-import type { Selection } from '../../mempool/types.js'
-import { contentBytesOf, type Forward, type ForwardBook, isInTime } from './forward-book.js'
+} from '../../../base/codec/index.ts'
+import type { Hash, Proposal, ProposalInput, ProposalUser, PublicKey } from '../../../base/model/index.ts'
+import { hasSession } from '../../../base/model/inputs/index.ts'
+import type { Selection } from '../../mempool/types.ts'
+import { contentBytesOf, type Forward, type ForwardBook, isInTime } from './forward-book.ts'
 
 /** The allowance for users and encoding overhead in all forwards of a proposal. */
 const FORWARD_FRAMING_BYTES = 4 * 1024 * 1024

@@ -29,9 +29,9 @@ import {
   SIGNING_DOMAINS,
   type Signed,
   signPayload
-} from '../../../base/codec/index.js'
-import { saltOf } from '../../../base/codec/ledger-secret.js'
-import type { Signer } from '../../../base/crypto/index.js'
+} from '../../../base/codec/index.ts'
+import { saltOf } from '../../../base/codec/ledger-secret.ts'
+import type { Signer } from '../../../base/crypto/index.ts'
 import type {
   ConfigApproval,
   ExecutionResult,
@@ -39,14 +39,14 @@ import type {
   Proposal,
   ProposalUser,
   PublicKey
-} from '../../../base/model/index.js'
-import { SetMap } from '../../../base/util/collections/index.js'
-import { messageOf } from '../../../base/util/thrown.js'
-import { ApprovalBook } from './approval-book.js'
-import { contentBytesOf, ForwardBook, identifyInputs, indexInputs, toProposalInput } from './forward-book.js'
-import type { ProposalContent } from './proposal-content.js'
-import { capUsers, checkForwards, hasAllParts, openProposal, partNamesOf, toProposal } from './proposal-parts.js'
-import { UserProofs } from './user-proofs.js'
+} from '../../../base/model/index.ts'
+import { SetMap } from '../../../base/util/collections/index.ts'
+import { messageOf } from '../../../base/util/thrown.ts'
+import { ApprovalBook } from './approval-book.ts'
+import { contentBytesOf, ForwardBook, identifyInputs, indexInputs, toProposalInput } from './forward-book.ts'
+import type { ProposalContent } from './proposal-content.ts'
+import { capUsers, checkForwards, hasAllParts, openProposal, partNamesOf, toProposal } from './proposal-parts.ts'
+import { UserProofs } from './user-proofs.ts'
 
 /** Parts up to this size travel with a proposal; larger ones are fetched, so that gossip stays quick. */
 const INLINE_BYTES = 256 * 1024

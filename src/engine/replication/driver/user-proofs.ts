@@ -4,13 +4,13 @@
  * cached, and long runs of checks yield to the event loop.
  */
 
-import { CodecError, isForged, PROPOSAL_LIMITS } from '../../../base/codec/index.js'
-import { verifyUserProof } from '../../../base/codec/user-proof.js'
-import { toHex } from '../../../base/crypto/hex.js'
-import { blake3Hex } from '../../../base/crypto/index.js'
-import type { Hash, ProposalInput, ProposalUser, PublicKey } from '../../../base/model/index.js'
-import { isBatch, isUnsigned } from '../../../base/model/inputs/index.js'
-import { BoundedMap } from '../../../base/util/collections/index.js'
+import { CodecError, isForged, PROPOSAL_LIMITS } from '../../../base/codec/index.ts'
+import { verifyUserProof } from '../../../base/codec/user-proof.ts'
+import { toHex } from '../../../base/crypto/hex.ts'
+import { blake3Hex } from '../../../base/crypto/index.ts'
+import type { Hash, ProposalInput, ProposalUser, PublicKey } from '../../../base/model/index.ts'
+import { isBatch, isUnsigned } from '../../../base/model/inputs/index.ts'
+import { BoundedMap } from '../../../base/util/collections/index.ts'
 
 /** Valid proofs are cached, so that a user costs one signature check per connection instead of one per ledger. */
 const PROOFS_REMEMBERED = 65_536

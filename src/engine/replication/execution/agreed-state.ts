@@ -7,10 +7,10 @@
  * effect.
  */
 
-import type { Hash, Ledger } from '../../../base/model/index.js'
-import { type DirNode, rootOf, type StateStore } from '../../../storage/state/index.js'
-import type { Position, StateVersion } from '../../api/data.js'
-import type { Run } from '../../run/run.js'
+import type { Hash, Ledger } from '../../../base/model/index.ts'
+import { type DirNode, rootOf, type StateStore } from '../../../storage/state/index.ts'
+import type { Position, StateVersion } from '../../api/data.ts'
+import type { Run } from '../../run/run.ts'
 
 export class AgreedState {
   onChange: () => void = () => {}

@@ -7,18 +7,18 @@
  * which the delivered mark and the ledger's execution record ensure.
  */
 
-import { splitOutput } from '../../../base/codec/index.js'
-import type { Ledger, PublicKey, UserOutput } from '../../../base/model/index.js'
-import { hasSession } from '../../../base/model/inputs/index.js'
-import { usersOutputsOf } from '../../../base/model/reserved-keys.js'
-import { workOf } from '../../../base/model/retry.js'
-import type { UserNotice } from '../../../base/model/user-notice.js'
-import type { Executions } from '../../../storage/ledger/index.js'
-import type { ConnectedUsers, SettledOutputs, Settlement } from '../../api/data.js'
-import type { UserLayer } from '../../api/engine.js'
-import { groupByUser, RecordedAnswers } from '../../run/ledger-requests.js'
-import type { Chain } from '../driver/chain.js'
-import type { DeliveredMark } from './delivered.js'
+import { splitOutput } from '../../../base/codec/index.ts'
+import type { Ledger, PublicKey, UserOutput } from '../../../base/model/index.ts'
+import { hasSession } from '../../../base/model/inputs/index.ts'
+import { usersOutputsOf } from '../../../base/model/reserved-keys.ts'
+import { workOf } from '../../../base/model/retry.ts'
+import type { UserNotice } from '../../../base/model/user-notice.ts'
+import type { Executions } from '../../../storage/ledger/index.ts'
+import type { ConnectedUsers, SettledOutputs, Settlement } from '../../api/data.ts'
+import type { UserLayer } from '../../api/engine.ts'
+import { groupByUser, RecordedAnswers } from '../../run/ledger-requests.ts'
+import type { Chain } from '../driver/chain.ts'
+import type { DeliveredMark } from './delivered.ts'
 
 interface Users {
   readonly server: Pick<ConnectedUsers, 'deliver' | 'notify' | 'users'> | null

@@ -4,13 +4,13 @@
  */
 
 import type { Logger } from 'pino'
-import type { PublicKey } from '../../../base/model/index.js'
-import { TokenBucket } from '../../../base/util/rates/token-bucket.js'
-import { messageOf } from '../../../base/util/thrown.js'
-import { type NodeConfig, peerToMultiaddr } from '../../../config/index.js'
-import type { ContractRunner, PeerChanges } from '../../../contract/index.js'
-import type { Network } from '../../../network/index.js'
-import type { Chain } from '../driver/chain.js'
+import type { PublicKey } from '../../../base/model/index.ts'
+import { TokenBucket } from '../../../base/util/rates/token-bucket.ts'
+import { messageOf } from '../../../base/util/thrown.ts'
+import { type NodeConfig, peerToMultiaddr } from '../../../config/index.ts'
+import type { ContractRunner, PeerChanges } from '../../../contract/index.ts'
+import type { Network } from '../../../network/index.ts'
+import type { Chain } from '../driver/chain.ts'
 
 /** A contract can add at most this many peers. It may dial that many in a burst, and then one per second. */
 const PEERS_MAX = 128

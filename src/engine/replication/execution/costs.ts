@@ -3,12 +3,12 @@
  * by which the node limits what it proposes. See "Load" in protocols/retries.md.
  */
 
-import type { Ledger, LedgerHeader, PublicKey } from '../../../base/model/index.js'
-import { requestsIn } from '../../../base/model/inputs/index.js'
-import { standsForJobs } from '../../../base/model/jobs.js'
-import { runningGroupOf, workOf } from '../../../base/model/retry.js'
-import { COST_LIMITS, type Spent } from '../../../base/util/rates/cost-book.js'
-import type { Run } from '../../run/run.js'
+import type { Ledger, LedgerHeader, PublicKey } from '../../../base/model/index.ts'
+import { requestsIn } from '../../../base/model/inputs/index.ts'
+import { standsForJobs } from '../../../base/model/jobs.ts'
+import { runningGroupOf, workOf } from '../../../base/model/retry.ts'
+import { COST_LIMITS, type Spent } from '../../../base/util/rates/cost-book.ts'
+import type { Run } from '../../run/run.ts'
 
 type Timed = Pick<Run, 'ledger' | 'result' | 'costs'>
 

@@ -1,11 +1,11 @@
 import { fstatSync, statSync, writeSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
-import { blake3Hex } from '../../../base/crypto/index.js'
-import type { Hash } from '../../../base/model/index.js'
-import type { FileLoss } from '../../../base/system/watched-file.js'
-import { readRange, withOpen } from '../../../base/util/files.js'
-import type { SetAside } from '../../../base/util/set-aside.js'
-import { nullOn } from '../../../base/util/thrown.js'
+import { blake3Hex } from '../../../base/crypto/index.ts'
+import type { Hash } from '../../../base/model/index.ts'
+import type { FileLoss } from '../../../base/system/watched-file.ts'
+import { readRange, withOpen } from '../../../base/util/files.ts'
+import type { SetAside } from '../../../base/util/set-aside.ts'
+import { nullOn } from '../../../base/util/thrown.ts'
 
 /** A time of 16 digits, a space, a checksum over it and the network id. */
 const BYTES = 16 + 1 + 64

@@ -3,12 +3,12 @@
  * fails, so without this warning a broken contract could go unnoticed.
  */
 
-import { hasWork } from '../../../base/codec/index.js'
-import type { Ledger } from '../../../base/model/index.js'
-import { standsForJobs } from '../../../base/model/jobs.js'
-import type { ExecutionOutcome } from '../../../contract/index.js'
-import type { FailureStreak } from '../../api/status.js'
-import { describeWait } from './party-line-notes.js'
+import { hasWork } from '../../../base/codec/index.ts'
+import type { Ledger } from '../../../base/model/index.ts'
+import { standsForJobs } from '../../../base/model/jobs.ts'
+import type { ExecutionOutcome } from '../../../contract/index.ts'
+import type { FailureStreak } from '../../api/status.ts'
+import { describeWait } from './party-line-notes.ts'
 
 /** This many failures in a row may point to a broken contract. */
 const MANY = 3

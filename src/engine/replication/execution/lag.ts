@@ -17,9 +17,9 @@
  * Times named `timeMs` are agreed times. All others come from performance.now().
  */
 
-import { restAfter } from '../../../base/util/pause.js'
-import { USUAL_BACKLOG } from '../../api/status.js'
-import { POLICY } from './catch-up-policy.js'
+import { restAfter } from '../../../base/util/pause.ts'
+import { USUAL_BACKLOG } from '../../api/status.ts'
+import { POLICY } from './catch-up-policy.ts'
 
 /** A loss counts only after the whole span, because a program may still be starting. A smaller gain is noise. */
 const TREND = { spanMs: 10_000, gainAfterMs: 2000, sampleMs: 500, gainMin: 0.02 }

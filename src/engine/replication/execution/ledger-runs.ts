@@ -8,18 +8,18 @@
  * trusts the record.
  */
 
-import { hasWork } from '../../../base/codec/index.js'
-import type { ConsensusConfig, Hash, LastExecution, Ledger, LedgerHeader } from '../../../base/model/index.js'
-import { ContractError, type ExecutionOutcome } from '../../../contract/index.js'
-import { ATTEMPTS_MAX, readConfig } from '../../../storage/ledger/index.js'
-import { isStateError } from '../../../storage/state/index.js'
-import type { EngineObserver } from '../../api/status.js'
-import type { CoordinatedRestart } from '../../run/coordinated-restart.js'
-import { completedRun, executionOf, failedRun, isSkipped, type Run, skippedRun, withReport } from '../../run/run.js'
-import { contractLimits } from '../../run/runner.js'
-import type { ExecutorOptions, Installed } from './executor-options.js'
-import { describeFailure, type Failures, failedOnInput } from './failures.js'
-import { executeWithRetry } from './retry-run.js'
+import { hasWork } from '../../../base/codec/index.ts'
+import type { ConsensusConfig, Hash, LastExecution, Ledger, LedgerHeader } from '../../../base/model/index.ts'
+import { ContractError, type ExecutionOutcome } from '../../../contract/index.ts'
+import { ATTEMPTS_MAX, readConfig } from '../../../storage/ledger/index.ts'
+import { isStateError } from '../../../storage/state/index.ts'
+import type { EngineObserver } from '../../api/status.ts'
+import type { CoordinatedRestart } from '../../run/coordinated-restart.ts'
+import { completedRun, executionOf, failedRun, isSkipped, type Run, skippedRun, withReport } from '../../run/run.ts'
+import { contractLimits } from '../../run/runner.ts'
+import type { ExecutorOptions, Installed } from './executor-options.ts'
+import { describeFailure, type Failures, failedOnInput } from './failures.ts'
+import { executeWithRetry } from './retry-run.ts'
 
 interface Watchers {
   readonly failures: Failures

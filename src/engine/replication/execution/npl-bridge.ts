@@ -18,14 +18,14 @@ import {
   LIMITS,
   SIGNING_DOMAINS,
   signPayload
-} from '../../../base/codec/index.js'
-import type { Signer } from '../../../base/crypto/index.js'
-import type { Hash, PublicKey } from '../../../base/model/index.js'
-import { BoundedMap } from '../../../base/util/collections/index.js'
-import { TokenBucket } from '../../../base/util/rates/token-bucket.js'
-import { startWorkTimer } from '../../../base/util/rates/work-timer.js'
-import type { NplMessage, ReceivedNplMessage } from '../../../contract/index.js'
-import { type GossipValidation, PeerTimes } from '../../../network/index.js'
+} from '../../../base/codec/index.ts'
+import type { Signer } from '../../../base/crypto/index.ts'
+import type { Hash, PublicKey } from '../../../base/model/index.ts'
+import { BoundedMap } from '../../../base/util/collections/index.ts'
+import { TokenBucket } from '../../../base/util/rates/token-bucket.ts'
+import { startWorkTimer } from '../../../base/util/rates/work-timer.ts'
+import type { NplMessage, ReceivedNplMessage } from '../../../contract/index.ts'
+import { type GossipValidation, PeerTimes } from '../../../network/index.ts'
 
 export interface NplBridgeOptions {
   networkId: Hash

@@ -5,11 +5,11 @@
  */
 
 import type { Logger } from 'pino'
-import type { PublicKey } from '../../../base/model/index.js'
-import { abbreviate } from '../../../base/util/format.js'
-import { TokenBucket } from '../../../base/util/rates/token-bucket.js'
-import type { PartyLineWait } from '../../../contract/index.js'
-import type { Run } from '../../run/run.js'
+import type { PublicKey } from '../../../base/model/index.ts'
+import { abbreviate } from '../../../base/util/format.ts'
+import { TokenBucket } from '../../../base/util/rates/token-bucket.ts'
+import type { PartyLineWait } from '../../../contract/index.ts'
+import type { Run } from '../../run/run.ts'
 
 const KEPT_MS = 5 * 60_000
 /** A validator that is down is missed in every ledger. */

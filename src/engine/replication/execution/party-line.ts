@@ -4,14 +4,14 @@
  */
 
 import type { Logger } from 'pino'
-import type { Signer } from '../../../base/crypto/index.js'
-import type { Hash } from '../../../base/model/index.js'
-import type { ContractRunner } from '../../../contract/index.js'
-import type { Network } from '../../../network/index.js'
-import type { LedgerStore } from '../../../storage/ledger/index.js'
-import type { Chain } from '../driver/chain.js'
-import type { PeerChoice } from '../fetch/peer-choice.js'
-import { NplBridge } from './npl-bridge.js'
+import type { Signer } from '../../../base/crypto/index.ts'
+import type { Hash } from '../../../base/model/index.ts'
+import type { ContractRunner } from '../../../contract/index.ts'
+import type { Network } from '../../../network/index.ts'
+import type { LedgerStore } from '../../../storage/ledger/index.ts'
+import type { Chain } from '../driver/chain.ts'
+import type { PeerChoice } from '../fetch/peer-choice.ts'
+import { NplBridge } from './npl-bridge.ts'
 
 interface Parts {
   networkId: Hash

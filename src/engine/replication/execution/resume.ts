@@ -12,11 +12,11 @@
  * result of an execution (`StateStore.preserve`).
  */
 
-import { configHashOf, EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.js'
-import type { ExecutionResult, Hash } from '../../../base/model/index.js'
-import { type LedgerStore, orNull, readToExecute } from '../../../storage/ledger/index.js'
-import { isStateError, type StateStore } from '../../../storage/state/index.js'
-import { isSame, mayCommit, type Run } from '../../run/run.js'
+import { configHashOf, EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.ts'
+import type { ExecutionResult, Hash } from '../../../base/model/index.ts'
+import { type LedgerStore, orNull, readToExecute } from '../../../storage/ledger/index.ts'
+import { isStateError, type StateStore } from '../../../storage/state/index.ts'
+import { isSame, mayCommit, type Run } from '../../run/run.ts'
 
 type Ledgers = Pick<LedgerStore, 'tip' | 'first' | 'header' | 'getOutputs'>
 type State = Pick<StateStore, 'committedRoot' | 'recover'>

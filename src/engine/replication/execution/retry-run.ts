@@ -3,12 +3,12 @@
  * this node's result, because the other nodes would not share it.
  */
 
-import { pause } from '../../../base/util/pause.js'
-import { ContractError, type ContractRunner, type Execution, type ExecutionOutcome } from '../../../contract/index.js'
-import { executeUndoing } from '../../../contract/run/undo.js'
-import type { StateStore } from '../../../storage/state/index.js'
-import type { Lifecycle } from '../../lifecycle/lifecycle.js'
-import type { StateRepair } from './state-repair.js'
+import { pause } from '../../../base/util/pause.ts'
+import { ContractError, type ContractRunner, type Execution, type ExecutionOutcome } from '../../../contract/index.ts'
+import { executeUndoing } from '../../../contract/run/undo.ts'
+import type { StateStore } from '../../../storage/state/index.ts'
+import type { Lifecycle } from '../../lifecycle/lifecycle.ts'
+import type { StateRepair } from './state-repair.ts'
 
 interface Parts {
   runner: Pick<ContractRunner, 'execute'>

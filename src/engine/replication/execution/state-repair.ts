@@ -7,11 +7,11 @@
  */
 
 import type { Logger } from 'pino'
-import type { Hash, Ledger } from '../../../base/model/index.js'
-import { pause, restAfter } from '../../../base/util/pause.js'
-import { isDiskFull, messageOf } from '../../../base/util/thrown.js'
-import type { Network } from '../../../network/index.js'
-import { type LedgerStore, orNull, readToExecute } from '../../../storage/ledger/index.js'
+import type { Hash, Ledger } from '../../../base/model/index.ts'
+import { pause, restAfter } from '../../../base/util/pause.ts'
+import { isDiskFull, messageOf } from '../../../base/util/thrown.ts'
+import type { Network } from '../../../network/index.ts'
+import { type LedgerStore, orNull, readToExecute } from '../../../storage/ledger/index.ts'
 import {
   dropFetched,
   INTERFERENCE,
@@ -20,12 +20,12 @@ import {
   type StateStore,
   type SyncProgress,
   type Verifier
-} from '../../../storage/state/index.js'
-import { USUAL_BACKLOG } from '../../api/status.js'
-import { copyState } from '../fetch/state-copy.js'
-import { findRoots } from '../fetch/state-sources.js'
-import type { Backlog } from './backlog.js'
-import { POLICY } from './catch-up-policy.js'
+} from '../../../storage/state/index.ts'
+import { USUAL_BACKLOG } from '../../api/status.ts'
+import { copyState } from '../fetch/state-copy.ts'
+import { findRoots } from '../fetch/state-sources.ts'
+import type { Backlog } from './backlog.ts'
+import { POLICY } from './catch-up-policy.ts'
 
 /** A copy is retried with a newer ledger when peers could not keep the state long enough. */
 const COPY_TRIES = 5

@@ -1,12 +1,12 @@
 /** Both sides of the `history` request, which carries a run of old ledgers with their outputs in one message. */
 
-import { decodeCanonical, encodeOutputList, LIMITS } from '../../../base/codec/index.js'
-import * as pb from '../../../base/codec/pb/sync.js'
-import { optionsOf } from '../../../network/fetch/fetch.js'
-import type { Turn } from '../../../network/fetch/race.js'
-import { readRequest } from '../../../network/fetch/read-request.js'
-import { type Network, RequestError } from '../../../network/index.js'
-import { type KeptLedgers, type LedgerStore, orNull, RUN } from '../../../storage/ledger/index.js'
+import { decodeCanonical, encodeOutputList, LIMITS } from '../../../base/codec/index.ts'
+import * as pb from '../../../base/codec/pb/sync.ts'
+import { optionsOf } from '../../../network/fetch/fetch.ts'
+import type { Turn } from '../../../network/fetch/race.ts'
+import { readRequest } from '../../../network/fetch/read-request.ts'
+import { type Network, RequestError } from '../../../network/index.ts'
+import { type KeptLedgers, type LedgerStore, orNull, RUN } from '../../../storage/ledger/index.ts'
 
 const SERVICE = 'history'
 const REQUEST_BYTES = 64

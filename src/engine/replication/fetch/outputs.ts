@@ -4,13 +4,13 @@
  */
 
 import type { Logger } from 'pino'
-import { CodecError, decodeOutputList, LIMITS, outputsRootOf } from '../../../base/codec/index.js'
-import * as pb from '../../../base/codec/pb/sync.js'
-import type { Hash, PublicKey, UserOutput } from '../../../base/model/index.js'
-import { type Demotions, Fetch, optionsOf } from '../../../network/fetch/fetch.js'
-import type { Turn } from '../../../network/fetch/race.js'
-import { SERVICES } from '../../../network/fetch/service-names.js'
-import type { Network } from '../../../network/index.js'
+import { CodecError, decodeOutputList, LIMITS, outputsRootOf } from '../../../base/codec/index.ts'
+import * as pb from '../../../base/codec/pb/sync.ts'
+import type { Hash, PublicKey, UserOutput } from '../../../base/model/index.ts'
+import { type Demotions, Fetch, optionsOf } from '../../../network/fetch/fetch.ts'
+import type { Turn } from '../../../network/fetch/race.ts'
+import { SERVICES } from '../../../network/fetch/service-names.ts'
+import type { Network } from '../../../network/index.ts'
 
 const TIMEOUTS = { firstByteMs: 3000 }
 

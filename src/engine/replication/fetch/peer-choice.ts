@@ -4,12 +4,12 @@
  */
 
 import type { Logger } from 'pino'
-import type { Hash, Ledger, PublicKey, UserOutput } from '../../../base/model/index.js'
-import { Demotions } from '../../../network/fetch/fetch.js'
-import type { Network } from '../../../network/index.js'
-import type { LedgerListener } from '../../api/engine.js'
-import type { Chain } from '../driver/chain.js'
-import { fetchOutputs } from './outputs.js'
+import type { Hash, Ledger, PublicKey, UserOutput } from '../../../base/model/index.ts'
+import { Demotions } from '../../../network/fetch/fetch.ts'
+import type { Network } from '../../../network/index.ts'
+import type { LedgerListener } from '../../api/engine.ts'
+import type { Chain } from '../driver/chain.ts'
+import { fetchOutputs } from './outputs.ts'
 
 export class PeerChoice implements LedgerListener {
   readonly #network: Network

@@ -14,15 +14,15 @@ import {
   type ProposalMessage,
   partHashOf,
   proposalHashOf
-} from '../../../base/codec/index.js'
-import * as pb from '../../../base/codec/pb/sync.js'
-import type { Hash, PublicKey } from '../../../base/model/index.js'
-import { Demotions, Fetch, optionsOf } from '../../../network/fetch/fetch.js'
-import type { Turn } from '../../../network/fetch/race.js'
-import { SERVICES } from '../../../network/fetch/service-names.js'
-import type { Network } from '../../../network/index.js'
-import { openProposal, partNamesOf } from '../driver/proposal-parts.js'
-import type { IsWanted } from '../driver/proposal-pool.js'
+} from '../../../base/codec/index.ts'
+import * as pb from '../../../base/codec/pb/sync.ts'
+import type { Hash, PublicKey } from '../../../base/model/index.ts'
+import { Demotions, Fetch, optionsOf } from '../../../network/fetch/fetch.ts'
+import type { Turn } from '../../../network/fetch/race.ts'
+import { SERVICES } from '../../../network/fetch/service-names.ts'
+import type { Network } from '../../../network/index.ts'
+import { openProposal, partNamesOf } from '../driver/proposal-parts.ts'
+import type { IsWanted } from '../driver/proposal-pool.ts'
 
 interface Fetched {
   message: ProposalMessage

@@ -10,14 +10,14 @@ import {
   hashOf,
   LIMITS,
   PROPOSAL_LIMITS
-} from '../../../base/codec/index.js'
-import * as pb from '../../../base/codec/pb/sync.js'
-import { readRequest } from '../../../network/fetch/read-request.js'
-import { SERVICES } from '../../../network/fetch/service-names.js'
-import { type Network, RequestError } from '../../../network/index.js'
-import { FEW_TO_SCAN, type LedgerStore } from '../../../storage/ledger/index.js'
-import type { ProposalPool } from '../driver/proposal-pool.js'
-import { serveHistory } from './history-runs.js'
+} from '../../../base/codec/index.ts'
+import * as pb from '../../../base/codec/pb/sync.ts'
+import { readRequest } from '../../../network/fetch/read-request.ts'
+import { SERVICES } from '../../../network/fetch/service-names.ts'
+import { type Network, RequestError } from '../../../network/index.ts'
+import { FEW_TO_SCAN, type LedgerStore } from '../../../storage/ledger/index.ts'
+import type { ProposalPool } from '../driver/proposal-pool.ts'
+import { serveHistory } from './history-runs.ts'
 
 /** Ledgers asked for in one request. */
 export const LEDGERS_PER_REQUEST = 256

@@ -5,13 +5,13 @@
  */
 
 import type { Logger } from 'pino'
-import { decodeCanonical, hashOf } from '../../../base/codec/index.js'
-import * as pb from '../../../base/codec/pb/sync.js'
-import type { Hash, PublicKey } from '../../../base/model/index.js'
-import { travelMsOf } from '../../../base/util/rates/pace.js'
-import { ANSWER_MS_MAX } from '../../../network/fetch/fetch.js'
-import { readRequest } from '../../../network/fetch/read-request.js'
-import type { Network } from '../../../network/index.js'
+import { decodeCanonical, hashOf } from '../../../base/codec/index.ts'
+import * as pb from '../../../base/codec/pb/sync.ts'
+import type { Hash, PublicKey } from '../../../base/model/index.ts'
+import { travelMsOf } from '../../../base/util/rates/pace.ts'
+import { ANSWER_MS_MAX } from '../../../network/fetch/fetch.ts'
+import { readRequest } from '../../../network/fetch/read-request.ts'
+import type { Network } from '../../../network/index.ts'
 import {
   type ChunkWant,
   type DiffOptions,
@@ -24,8 +24,8 @@ import {
   type StateStore,
   type SyncProgress,
   syncState
-} from '../../../storage/state/index.js'
-import { ANSWER_BYTES, askStateRoot, STATE_SERVICE, StateSources } from './state-sources.js'
+} from '../../../storage/state/index.ts'
+import { ANSWER_BYTES, askStateRoot, STATE_SERVICE, StateSources } from './state-sources.ts'
 
 /** Allows for a path, a hash and a few numbers for each requested chunk. */
 const REQUEST_BYTES = REQUEST_CHUNKS_MAX * 5000

@@ -7,14 +7,14 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import { HASH_BYTES, hexToBytes } from '../../../base/codec/index.js'
-import * as pb from '../../../base/codec/pb/sync.js'
-import type { Hash, PublicKey } from '../../../base/model/index.js'
-import { pause } from '../../../base/util/pause.js'
-import { messageOf } from '../../../base/util/thrown.js'
-import { Demotions, Fetch, optionsOf } from '../../../network/fetch/fetch.js'
-import type { Ask, Turn } from '../../../network/fetch/race.js'
-import { type Network, RequestError, type RequestOptions } from '../../../network/index.js'
+import { HASH_BYTES, hexToBytes } from '../../../base/codec/index.ts'
+import * as pb from '../../../base/codec/pb/sync.ts'
+import type { Hash, PublicKey } from '../../../base/model/index.ts'
+import { pause } from '../../../base/util/pause.ts'
+import { messageOf } from '../../../base/util/thrown.ts'
+import { Demotions, Fetch, optionsOf } from '../../../network/fetch/fetch.ts'
+import type { Ask, Turn } from '../../../network/fetch/race.ts'
+import { type Network, RequestError, type RequestOptions } from '../../../network/index.ts'
 import {
   BLOCK_BYTES,
   type ChunkAnswer,
@@ -23,7 +23,7 @@ import {
   REQUEST_CHUNKS_MAX,
   rootOfChunk,
   rootWant
-} from '../../../storage/state/index.js'
+} from '../../../storage/state/index.ts'
 
 export const STATE_SERVICE = 'state'
 export const ANSWER_BYTES = REQUEST_CHUNKS_MAX * (BLOCK_BYTES + 64)

@@ -7,13 +7,13 @@
  */
 
 import type { Logger } from 'pino'
-import { CodecError, decodeCanonical } from '../../../base/codec/index.js'
-import * as pb from '../../../base/codec/pb/sync.js'
-import type { PublicKey } from '../../../base/model/index.js'
-import { CLOCK_MARGIN_MS } from '../../../consensus/abstention.js'
-import { type Network, RequestError } from '../../../network/index.js'
-import type { ConsensusDriver } from '../driver/consensus-driver.js'
-import type { PeerChoice } from './peer-choice.js'
+import { CodecError, decodeCanonical } from '../../../base/codec/index.ts'
+import * as pb from '../../../base/codec/pb/sync.ts'
+import type { PublicKey } from '../../../base/model/index.ts'
+import { CLOCK_MARGIN_MS } from '../../../consensus/abstention.ts'
+import { type Network, RequestError } from '../../../network/index.ts'
+import type { ConsensusDriver } from '../driver/consensus-driver.ts'
+import type { PeerChoice } from './peer-choice.ts'
 
 const SERVICE = 'voted-until'
 const ANSWER_BYTES = 16

@@ -6,14 +6,14 @@
  * A listener is a connected user without an input, whom a ledger lists so that the contract can send to that user.
  */
 
-import { PROPOSAL_LIMITS } from '../../../base/codec/index.js'
-import type { ProposalUser } from '../../../base/model/index.js'
-import type { PendingInputs } from '../../mempool/pending-inputs.js'
-import type { Selection } from '../../mempool/types.js'
-import { contentBytesOf } from '../driver/forward-book.js'
-import type { ProposalContent } from '../driver/proposal-content.js'
-import { sizeOf } from './forward-selection.js'
-import type { ForwardInbox } from './inbox.js'
+import { PROPOSAL_LIMITS } from '../../../base/codec/index.ts'
+import type { ProposalUser } from '../../../base/model/index.ts'
+import type { PendingInputs } from '../../mempool/pending-inputs.ts'
+import type { Selection } from '../../mempool/types.ts'
+import { contentBytesOf } from '../driver/forward-book.ts'
+import type { ProposalContent } from '../driver/proposal-content.ts'
+import { sizeOf } from './forward-selection.ts'
+import type { ForwardInbox } from './inbox.ts'
 
 /** What waits for a proposal, and how much of it fits. */
 export interface Supply {

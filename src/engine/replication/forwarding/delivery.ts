@@ -8,12 +8,12 @@
  */
 
 import type { Logger } from 'pino'
-import type { PublicKey } from '../../../base/model/index.js'
-import { backoffAfter } from '../../../base/util/pause.js'
-import { messageOf } from '../../../base/util/thrown.js'
-import type { Forward } from '../driver/forward-book.js'
-import type { ValidatorChoice } from './validator-choice.js'
-import type { ForwardAnswer } from './wire.js'
+import type { PublicKey } from '../../../base/model/index.ts'
+import { backoffAfter } from '../../../base/util/pause.ts'
+import { messageOf } from '../../../base/util/thrown.ts'
+import type { Forward } from '../driver/forward-book.ts'
+import type { ValidatorChoice } from './validator-choice.ts'
+import type { ForwardAnswer } from './wire.ts'
 
 /** A signed forward that ledgers may still take. */
 export type OutgoingForward = Pick<Forward, 'hash' | 'part' | 'untilSeq'>

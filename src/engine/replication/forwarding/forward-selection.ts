@@ -3,9 +3,9 @@
  * The inbox offers forwards in its order, and one that does not fit is left for a later proposal.
  */
 
-import { PROPOSAL_LIMITS } from '../../../base/codec/index.js'
-import type { PublicKey } from '../../../base/model/index.js'
-import { type Forward, isInTime } from '../driver/forward-book.js'
+import { PROPOSAL_LIMITS } from '../../../base/codec/index.ts'
+import type { PublicKey } from '../../../base/model/index.ts'
+import { type Forward, isInTime } from '../driver/forward-book.ts'
 
 /** The capacity that a proposal has left for forwards. */
 export interface ForwardRoom {

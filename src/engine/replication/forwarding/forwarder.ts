@@ -18,14 +18,14 @@ import {
   partHashOf,
   SIGNING_DOMAINS,
   signPayload
-} from '../../../base/codec/index.js'
-import type { Signer } from '../../../base/crypto/index.js'
-import type { Hash, Ledger, ProposalUser, PublicKey } from '../../../base/model/index.js'
-import type { PendingInputs } from '../../mempool/pending-inputs.js'
-import type { PendingInput } from '../../mempool/types.js'
-import { indexInputs } from '../driver/forward-book.js'
-import { Delivery, type DeliveryOptions, type OutgoingForward } from './delivery.js'
-import { ValidatorChoice } from './validator-choice.js'
+} from '../../../base/codec/index.ts'
+import type { Signer } from '../../../base/crypto/index.ts'
+import type { Hash, Ledger, ProposalUser, PublicKey } from '../../../base/model/index.ts'
+import type { PendingInputs } from '../../mempool/pending-inputs.ts'
+import type { PendingInput } from '../../mempool/types.ts'
+import { indexInputs } from '../driver/forward-book.ts'
+import { Delivery, type DeliveryOptions, type OutgoingForward } from './delivery.ts'
+import { ValidatorChoice } from './validator-choice.ts'
 
 export interface ForwarderOptions {
   networkId: Hash

@@ -8,19 +8,19 @@
  */
 
 import type { Logger } from 'pino'
-import { CodecError, LIMITS, PROPOSAL_LIMITS, partHashOf } from '../../../base/codec/index.js'
-import type { Hash, Input, Ledger, ProposalInput, PublicKey } from '../../../base/model/index.js'
-import { isBatch, isSigned, isUnsigned } from '../../../base/model/inputs/index.js'
-import { BEING_UPGRADED } from '../../../base/model/wire.js'
-import { SetMap } from '../../../base/util/collections/index.js'
-import type { LedgerTip } from '../../../consensus/close-ledger.js'
-import { knowsLiveBatches } from '../../../consensus/dedup-log.js'
-import { isPremature, isStale } from '../../../consensus/nonces.js'
-import { findObstacle } from '../../../consensus/request-batches.js'
-import type { Clock } from '../../api/data.js'
-import { type Forward, type ForwardBook, isInTime, type OpenedForward } from '../driver/forward-book.js'
-import { type ForwardRoom, ForwardSelection } from './forward-selection.js'
-import type { ForwardAnswer, ForwardRequest } from './wire.js'
+import { CodecError, LIMITS, PROPOSAL_LIMITS, partHashOf } from '../../../base/codec/index.ts'
+import type { Hash, Input, Ledger, ProposalInput, PublicKey } from '../../../base/model/index.ts'
+import { isBatch, isSigned, isUnsigned } from '../../../base/model/inputs/index.ts'
+import { BEING_UPGRADED } from '../../../base/model/wire.ts'
+import { SetMap } from '../../../base/util/collections/index.ts'
+import type { LedgerTip } from '../../../consensus/close-ledger.ts'
+import { knowsLiveBatches } from '../../../consensus/dedup-log.ts'
+import { isPremature, isStale } from '../../../consensus/nonces.ts'
+import { findObstacle } from '../../../consensus/request-batches.ts'
+import type { Clock } from '../../api/data.ts'
+import { type Forward, type ForwardBook, isInTime, type OpenedForward } from '../driver/forward-book.ts'
+import { type ForwardRoom, ForwardSelection } from './forward-selection.ts'
+import type { ForwardAnswer, ForwardRequest } from './wire.ts'
 
 /** How much may wait for a ledger. */
 const DEFAULT_INBOX_LIMITS = {

@@ -3,7 +3,7 @@
  * two kinds of validators: a silent one did not answer, and an idle one accepted a forward that then reached no ledger.
  */
 
-import type { PublicKey } from '../../../base/model/index.js'
+import type { PublicKey } from '../../../base/model/index.ts'
 
 /** A validator that timed out comes last for this long. */
 const SHUNNED_MS = 10_000

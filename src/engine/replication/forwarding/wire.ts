@@ -4,9 +4,9 @@
  * it.
  */
 
-import { bytesToHex, CodecError, decodeCanonical, HASH_BYTES, hexToBytes } from '../../../base/codec/index.js'
-import * as pb from '../../../base/codec/pb/forward.js'
-import type { Hash } from '../../../base/model/index.js'
+import { bytesToHex, CodecError, decodeCanonical, HASH_BYTES, hexToBytes } from '../../../base/codec/index.ts'
+import * as pb from '../../../base/codec/pb/forward.ts'
+import type { Hash } from '../../../base/model/index.ts'
 
 /** Forwards up to this size travel in the request. The validator fetches larger forwards when it has room. */
 export const INLINE_FORWARD_BYTES = 48 * 1024

@@ -9,17 +9,17 @@
 import { rename, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
-import type { ConsensusConfig, Hash, LedgerHeader } from '../../../base/model/index.js'
-import { QUIET_ROUNDTIME_MS } from '../../../base/model/pace.js'
-import { measureDisk } from '../../../base/system/disk-room.js'
-import { durationMs } from '../../../base/util/duration.js'
-import { makeDirs, removeAll } from '../../../base/util/files.js'
-import { formatBytes } from '../../../base/util/format.js'
-import { restAfter } from '../../../base/util/pause.js'
-import type { NodeConfig } from '../../../config/index.js'
-import type { ContractRunner } from '../../../contract/index.js'
-import { lifetimeOf, periodOf } from '../../../contract/resident/lifetime.js'
-import { KEPT_FOR_OTHERS, type LedgerStore } from '../../../storage/ledger/index.js'
+import type { ConsensusConfig, Hash, LedgerHeader } from '../../../base/model/index.ts'
+import { QUIET_ROUNDTIME_MS } from '../../../base/model/pace.ts'
+import { measureDisk } from '../../../base/system/disk-room.ts'
+import { durationMs } from '../../../base/util/duration.ts'
+import { makeDirs, removeAll } from '../../../base/util/files.ts'
+import { formatBytes } from '../../../base/util/format.ts'
+import { restAfter } from '../../../base/util/pause.ts'
+import type { NodeConfig } from '../../../config/index.ts'
+import type { ContractRunner } from '../../../contract/index.ts'
+import { lifetimeOf, periodOf } from '../../../contract/resident/lifetime.ts'
+import { KEPT_FOR_OTHERS, type LedgerStore } from '../../../storage/ledger/index.ts'
 import {
   blockCount,
   blockHash,
@@ -35,7 +35,7 @@ import {
   listCheckpoints,
   type StateStore,
   syncPaths
-} from '../../../storage/state/index.js'
+} from '../../../storage/state/index.ts'
 
 const INTERVAL_MAX = 1000
 /** A short history gets this many checkpoints, so that most of its ledgers have one before them. */

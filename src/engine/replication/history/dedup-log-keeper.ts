@@ -15,18 +15,18 @@ import {
   decodeCanonical,
   decodeDedupRecord,
   encodeDedupRecord
-} from '../../../base/codec/index.js'
-import * as pb from '../../../base/codec/pb/sync.js'
-import type { DedupRecord, Ledger, PublicKey } from '../../../base/model/index.js'
-import { findMissing, firstSeqOf, isLinkedBy, knowsLiveBatches, recordsOf } from '../../../consensus/dedup-log.js'
-import { Demotions, Fetch, optionsOf } from '../../../network/fetch/fetch.js'
-import type { Turn } from '../../../network/fetch/race.js'
-import { readRequest } from '../../../network/fetch/read-request.js'
-import type { Network } from '../../../network/index.js'
-import type { LedgerStore } from '../../../storage/ledger/index.js'
-import type { LedgerListener } from '../../api/engine.js'
-import type { Lifecycle } from '../../lifecycle/lifecycle.js'
-import type { ConsensusDriver } from '../driver/consensus-driver.js'
+} from '../../../base/codec/index.ts'
+import * as pb from '../../../base/codec/pb/sync.ts'
+import type { DedupRecord, Ledger, PublicKey } from '../../../base/model/index.ts'
+import { findMissing, firstSeqOf, isLinkedBy, knowsLiveBatches, recordsOf } from '../../../consensus/dedup-log.ts'
+import { Demotions, Fetch, optionsOf } from '../../../network/fetch/fetch.ts'
+import type { Turn } from '../../../network/fetch/race.ts'
+import { readRequest } from '../../../network/fetch/read-request.ts'
+import type { Network } from '../../../network/index.ts'
+import type { LedgerStore } from '../../../storage/ledger/index.ts'
+import type { LedgerListener } from '../../api/engine.ts'
+import type { Lifecycle } from '../../lifecycle/lifecycle.ts'
+import type { ConsensusDriver } from '../driver/consensus-driver.ts'
 
 /** The name of the request protocol; protocols/requests.md specifies it. */
 const DEDUP_SERVICE = 'taken'

@@ -13,16 +13,16 @@
  */
 
 import type { Logger } from 'pino'
-import { expireLogs } from '../../../base/logs/index.js'
-import { durationMs } from '../../../base/util/duration.js'
-import { restAfter } from '../../../base/util/pause.js'
-import type { SetAside } from '../../../base/util/set-aside.js'
-import { contractPaths, expireLocalBackups, type NodeConfig, removeAbandonedScratch } from '../../../config/index.js'
-import type { LedgerStore } from '../../../storage/ledger/index.js'
-import type { StateStore } from '../../../storage/state/index.js'
-import type { LedgerListener, UserLayer } from '../../api/engine.js'
-import type { Journal } from '../driver/journal.js'
-import type { Checkpoints } from './checkpoints.js'
+import { expireLogs } from '../../../base/logs/index.ts'
+import { durationMs } from '../../../base/util/duration.ts'
+import { restAfter } from '../../../base/util/pause.ts'
+import type { SetAside } from '../../../base/util/set-aside.ts'
+import { contractPaths, expireLocalBackups, type NodeConfig, removeAbandonedScratch } from '../../../config/index.ts'
+import type { LedgerStore } from '../../../storage/ledger/index.ts'
+import type { StateStore } from '../../../storage/state/index.ts'
+import type { LedgerListener, UserLayer } from '../../api/engine.ts'
+import type { Journal } from '../driver/journal.ts'
+import type { Checkpoints } from './checkpoints.ts'
 
 /** The time between sweeps. A short history gets `SWEEPS_PER_HISTORY` of them instead. */
 const INTERVAL_MS = 30 * 60_000

@@ -11,13 +11,13 @@
  */
 import type { Logger } from 'pino'
 import * as v from 'valibot'
-import { LIMITS, type ParsedRecord, parseLedgerRecord, unlessMalformed } from '../../../base/codec/index.js'
-import * as pb from '../../../base/codec/pb/sync.js'
-import type { Hash, Ledger, PublicKey } from '../../../base/model/index.js'
-import { BoundedMap } from '../../../base/util/collections/index.js'
-import { quorumOf } from '../../../consensus/quorum.js'
-import { SERVICES } from '../../../network/fetch/service-names.js'
-import type { Network } from '../../../network/index.js'
+import { LIMITS, type ParsedRecord, parseLedgerRecord, unlessMalformed } from '../../../base/codec/index.ts'
+import * as pb from '../../../base/codec/pb/sync.ts'
+import type { Hash, Ledger, PublicKey } from '../../../base/model/index.ts'
+import { BoundedMap } from '../../../base/util/collections/index.ts'
+import { quorumOf } from '../../../consensus/quorum.ts'
+import { SERVICES } from '../../../network/fetch/service-names.ts'
+import type { Network } from '../../../network/index.ts'
 import {
   checkBody,
   checkClosing,
@@ -26,10 +26,10 @@ import {
   orNull,
   readStored,
   writeStored
-} from '../../../storage/ledger/index.js'
-import type { LedgerListener } from '../../api/engine.js'
-import type { Lifecycle } from '../../lifecycle/lifecycle.js'
-import type { Chain } from '../driver/chain.js'
+} from '../../../storage/ledger/index.ts'
+import type { LedgerListener } from '../../api/engine.ts'
+import type { Lifecycle } from '../../lifecycle/lifecycle.ts'
+import type { Chain } from '../driver/chain.ts'
 
 const META = 'abandoned-tip'
 const POLL_MS = 2000

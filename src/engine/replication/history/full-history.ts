@@ -1,7 +1,7 @@
 import type { Logger } from 'pino'
-import { spellOutAmbiguous } from '../../../base/util/duration.js'
-import type { NodeConfig } from '../../../config/index.js'
-import type { LedgerStore } from '../../../storage/ledger/index.js'
+import { spellOutAmbiguous } from '../../../base/util/duration.ts'
+import type { NodeConfig } from '../../../config/index.ts'
+import type { LedgerStore } from '../../../storage/ledger/index.ts'
 
 /** Returns the config for a node whose store keeps everything because of a doubtful `history`. Nothing else is erased then. */
 export function withHistoryInForce(

@@ -8,8 +8,8 @@
  */
 
 import type { Logger } from 'pino'
-import { BackgroundTask } from '../../../base/util/background-task.js'
-import { pause, restAfter } from '../../../base/util/pause.js'
+import { BackgroundTask } from '../../../base/util/background-task.ts'
+import { pause, restAfter } from '../../../base/util/pause.ts'
 import {
   BLOCK_LEDGERS,
   blockEndOf,
@@ -19,7 +19,7 @@ import {
   KEPT_MIN,
   type LedgerStore,
   LedgerStoreError
-} from '../../../storage/ledger/index.js'
+} from '../../../storage/ledger/index.ts'
 
 const POLL_MS = 1000
 const AFTER_FAULT_MS = 60_000

@@ -7,13 +7,13 @@
  */
 
 import type { Logger } from 'pino'
-import { CodecError } from '../../../base/codec/index.js'
-import type { HistoryRun } from '../../../base/codec/pb/sync.js'
-import type { PublicKey } from '../../../base/model/index.js'
-import { durationMs } from '../../../base/util/duration.js'
-import { Demotions, Fetch } from '../../../network/fetch/fetch.js'
-import type { Turn } from '../../../network/fetch/race.js'
-import type { Network } from '../../../network/index.js'
+import { CodecError } from '../../../base/codec/index.ts'
+import type { HistoryRun } from '../../../base/codec/pb/sync.ts'
+import type { PublicKey } from '../../../base/model/index.ts'
+import { durationMs } from '../../../base/util/duration.ts'
+import { Demotions, Fetch } from '../../../network/fetch/fetch.ts'
+import type { Turn } from '../../../network/fetch/race.ts'
+import type { Network } from '../../../network/index.ts'
 import {
   countLedgers,
   type LedgerStore,
@@ -21,11 +21,11 @@ import {
   proveRun,
   RUN,
   subtractRanges
-} from '../../../storage/ledger/index.js'
-import type { LedgerBackfillStatus } from '../../api/status.js'
-import { fetchHoldings, holds } from '../../peers/holdings.js'
-import { bytesOfRun, fetchRun } from '../fetch/history-runs.js'
-import { ARCHIVE_PATIENCE_MS } from './skip.js'
+} from '../../../storage/ledger/index.ts'
+import type { LedgerBackfillStatus } from '../../api/status.ts'
+import { fetchHoldings, holds } from '../../peers/holdings.ts'
+import { bytesOfRun, fetchRun } from '../fetch/history-runs.ts'
+import { ARCHIVE_PATIENCE_MS } from './skip.ts'
 
 /** The operator is warned if all requests have failed for this long. */
 const STALLED_MS = 30_000

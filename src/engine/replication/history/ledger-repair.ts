@@ -3,13 +3,13 @@
  */
 
 import type { Logger } from 'pino'
-import { CodecError, configHashOf, EMPTY_OUTPUTS_ROOT, LIMITS, parseLedgerRecord } from '../../../base/codec/index.js'
-import * as pb from '../../../base/codec/pb/sync.js'
-import type { ConsensusConfig, Hash, Ledger, PublicKey } from '../../../base/model/index.js'
-import { Demotions, Fetch, optionsOf } from '../../../network/fetch/fetch.js'
-import type { Turn } from '../../../network/fetch/race.js'
-import { SERVICES } from '../../../network/fetch/service-names.js'
-import type { Network } from '../../../network/index.js'
+import { CodecError, configHashOf, EMPTY_OUTPUTS_ROOT, LIMITS, parseLedgerRecord } from '../../../base/codec/index.ts'
+import * as pb from '../../../base/codec/pb/sync.ts'
+import type { ConsensusConfig, Hash, Ledger, PublicKey } from '../../../base/model/index.ts'
+import { Demotions, Fetch, optionsOf } from '../../../network/fetch/fetch.ts'
+import type { Turn } from '../../../network/fetch/race.ts'
+import { SERVICES } from '../../../network/fetch/service-names.ts'
+import type { Network } from '../../../network/index.ts'
 import {
   type ClosedLedger,
   checkClosedLedger,
@@ -19,9 +19,9 @@ import {
   type LedgerStore,
   orNull,
   type TrustChain
-} from '../../../storage/ledger/index.js'
-import { fetchStartRecords } from '../../peers/start-records.js'
-import { fetchOutputs } from '../fetch/outputs.js'
+} from '../../../storage/ledger/index.ts'
+import { fetchStartRecords } from '../../peers/start-records.ts'
+import { fetchOutputs } from '../fetch/outputs.ts'
 
 const TIMEOUTS = { firstByteMs: 5000 }
 

@@ -7,22 +7,22 @@
  */
 
 import type { Logger } from 'pino'
-import type { History } from '../../../base/model/history.js'
-import type { PublicKey } from '../../../base/model/index.js'
-import { messageOf } from '../../../base/util/thrown.js'
-import { Fetch } from '../../../network/fetch/fetch.js'
-import type { Turn } from '../../../network/fetch/race.js'
-import type { Network } from '../../../network/index.js'
+import type { History } from '../../../base/model/history.ts'
+import type { PublicKey } from '../../../base/model/index.ts'
+import { messageOf } from '../../../base/util/thrown.ts'
+import { Fetch } from '../../../network/fetch/fetch.ts'
+import type { Turn } from '../../../network/fetch/race.ts'
+import type { Network } from '../../../network/index.ts'
 import {
   decodeLinkRecord,
   describeRanges,
   KEPT_MIN,
   type LedgerStore,
   LedgerStoreError
-} from '../../../storage/ledger/index.js'
-import { askForOlder } from '../../peers/holdings.js'
-import { type FetchedStart, fetchStart, wantedFor } from '../../peers/start-records.js'
-import type { Chain } from '../driver/chain.js'
+} from '../../../storage/ledger/index.ts'
+import { askForOlder } from '../../peers/holdings.ts'
+import { type FetchedStart, fetchStart, wantedFor } from '../../peers/start-records.ts'
+import type { Chain } from '../driver/chain.ts'
 
 /** A node with full history searches this long for the next ledger before it accepts a gap. */
 export const ARCHIVE_PATIENCE_MS = 60_000

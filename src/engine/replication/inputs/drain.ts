@@ -1,10 +1,10 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Logger } from 'pino'
-import { formatCount } from '../../../base/util/format.js'
-import type { UnfinishedWork } from '../../api/data.js'
-import type { ConsensusDriver } from '../driver/consensus-driver.js'
-import type { PeerChoice } from '../fetch/peer-choice.js'
-import type { UserInputs } from './user-inputs.js'
+import { formatCount } from '../../../base/util/format.ts'
+import type { UnfinishedWork } from '../../api/data.ts'
+import type { ConsensusDriver } from '../driver/consensus-driver.ts'
+import type { PeerChoice } from '../fetch/peer-choice.ts'
+import type { UserInputs } from './user-inputs.ts'
 
 /** A container engine kills a process ten seconds after it asked it to stop. */
 export const DRAIN_MS = 7000

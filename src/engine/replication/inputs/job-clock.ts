@@ -15,17 +15,17 @@
  * See "Ticks" in protocols/jobs.md.
  */
 
-import { encodeRequestBatch, REQUEST_BATCH } from '../../../base/codec/request-batch.js'
-import { openBatch } from '../../../base/codec/signed-batch.js'
-import { createKeyPair, Signer } from '../../../base/crypto/index.js'
-import type { ExecutionResult, Ledger, LedgerInput } from '../../../base/model/index.js'
-import { CLOCK_KEY, type JobReport } from '../../../base/model/jobs.js'
-import { carriedIn, hasEffect, workOf } from '../../../base/model/retry.js'
-import { backoffAfter } from '../../../base/util/pause.js'
-import { TokenBucket } from '../../../base/util/rates/token-bucket.js'
-import type { Clock } from '../../api/data.js'
-import type { ProposalContent } from '../driver/proposal-content.js'
-import { JobEstimates, type PaceConfig } from './job-estimates.js'
+import { encodeRequestBatch, REQUEST_BATCH } from '../../../base/codec/request-batch.ts'
+import { openBatch } from '../../../base/codec/signed-batch.ts'
+import { createKeyPair, Signer } from '../../../base/crypto/index.ts'
+import type { ExecutionResult, Ledger, LedgerInput } from '../../../base/model/index.ts'
+import { CLOCK_KEY, type JobReport } from '../../../base/model/jobs.ts'
+import { carriedIn, hasEffect, workOf } from '../../../base/model/retry.ts'
+import { backoffAfter } from '../../../base/util/pause.ts'
+import { TokenBucket } from '../../../base/util/rates/token-bucket.ts'
+import type { Clock } from '../../api/data.ts'
+import type { ProposalContent } from '../driver/proposal-content.ts'
+import { JobEstimates, type PaceConfig } from './job-estimates.ts'
 
 const CLOCK_SEED = 'hp-p2p/clock/1'
 /** The burst serves the runs that a halt has missed, at a thousand for each tick. */

@@ -5,8 +5,8 @@
  * A function without an estimate gets a few runs, and the number then grows as in TCP's slow start. See "Pace" in
  * protocols/jobs.md.
  */
-import type { ConsensusConfig } from '../../../base/model/index.js'
-import type { JobReport } from '../../../base/model/jobs.js'
+import type { ConsensusConfig } from '../../../base/model/index.ts'
+import type { JobReport } from '../../../base/model/jobs.ts'
 
 /** A run's share of a ledger counts in these parts. */
 const WHOLE = 10_000

@@ -1,11 +1,11 @@
 /** Sends the notice `jobs_running` to each user whose inputs wait for a backlog of scheduled jobs, once for each wait. */
 
-import type { PublicKey } from '../../../base/model/index.js'
-import { JOBS_RUNNING } from '../../../base/model/jobs.js'
-import type { ConnectedUsers } from '../../api/data.js'
-import type { LedgerListener } from '../../api/engine.js'
-import type { PendingInputs } from '../../mempool/pending-inputs.js'
-import type { JobClock } from './job-clock.js'
+import type { PublicKey } from '../../../base/model/index.ts'
+import { JOBS_RUNNING } from '../../../base/model/jobs.ts'
+import type { ConnectedUsers } from '../../api/data.ts'
+import type { LedgerListener } from '../../api/engine.ts'
+import type { PendingInputs } from '../../mempool/pending-inputs.ts'
+import type { JobClock } from './job-clock.ts'
 
 /** A shorter backlog is not worth a notice. */
 const CHECK_MS = 1000

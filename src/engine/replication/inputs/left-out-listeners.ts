@@ -7,13 +7,13 @@
  */
 
 import type { Logger } from 'pino'
-import type { Ledger, ProposalUser } from '../../../base/model/index.js'
-import { formatCount } from '../../../base/util/format.js'
-import { listenersPerValidator } from '../../../consensus/close-ledger.js'
-import type { ConnectedUsers } from '../../api/data.js'
-import type { LedgerListener } from '../../api/engine.js'
-import type { Chain } from '../driver/chain.js'
-import { observerPlaces } from '../forwarding/composer.js'
+import type { Ledger, ProposalUser } from '../../../base/model/index.ts'
+import { formatCount } from '../../../base/util/format.ts'
+import { listenersPerValidator } from '../../../consensus/close-ledger.ts'
+import type { ConnectedUsers } from '../../api/data.ts'
+import type { LedgerListener } from '../../api/engine.ts'
+import type { Chain } from '../driver/chain.ts'
+import { observerPlaces } from '../forwarding/composer.ts'
 
 /** The shortest time between two checks. Checking thousands of users for every ledger would slow the ledgers down. */
 const CHECK_MS = 500

@@ -12,19 +12,19 @@
  * `compose`, and `ledgerClosed` removes the input from the queue. If the ledger omitted it, it is offered again.
  */
 
-import { PROPOSAL_LIMITS } from '../../../base/codec/index.js'
-import type { Signer } from '../../../base/crypto/index.js'
-import type { Ledger } from '../../../base/model/index.js'
-import { waitingIn } from '../../../base/model/retry.js'
-import { listenersPerValidator } from '../../../consensus/close-ledger.js'
-import type { LedgerListener } from '../../api/engine.js'
-import type { Chain } from '../driver/chain.js'
-import type { ConsensusDriver } from '../driver/consensus-driver.js'
-import type { ProposalContent } from '../driver/proposal-content.js'
-import { Composer } from '../forwarding/composer.js'
-import type { Forwarding } from '../forwarding/forwarding.js'
-import type { JobClock } from './job-clock.js'
-import type { UserInputs } from './user-inputs.js'
+import { PROPOSAL_LIMITS } from '../../../base/codec/index.ts'
+import type { Signer } from '../../../base/crypto/index.ts'
+import type { Ledger } from '../../../base/model/index.ts'
+import { waitingIn } from '../../../base/model/retry.ts'
+import { listenersPerValidator } from '../../../consensus/close-ledger.ts'
+import type { LedgerListener } from '../../api/engine.ts'
+import type { Chain } from '../driver/chain.ts'
+import type { ConsensusDriver } from '../driver/consensus-driver.ts'
+import type { ProposalContent } from '../driver/proposal-content.ts'
+import { Composer } from '../forwarding/composer.ts'
+import type { Forwarding } from '../forwarding/forwarding.ts'
+import type { JobClock } from './job-clock.ts'
+import type { UserInputs } from './user-inputs.ts'
 
 export interface ProposalSourceOptions {
   signer: Pick<Signer, 'publicKey'>

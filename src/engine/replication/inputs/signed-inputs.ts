@@ -7,16 +7,16 @@
  * `accepted` when a ledger includes it, or `rejected` with a reason.
  */
 
-import { decodeInputContainer, isForged, LIMITS, unlessMalformed } from '../../../base/codec/index.js'
-import { blake3Hex } from '../../../base/crypto/index.js'
-import type { Hash, Input, Ledger, PublicKey } from '../../../base/model/index.js'
-import { isSigned } from '../../../base/model/inputs/index.js'
-import { BoundedMap } from '../../../base/util/collections/index.js'
-import { advanceNonces, isStale, type NonceWindow } from '../../../consensus/nonces.js'
-import type { InputStatus, RejectionReason, SubmitLimits } from '../../api/data.js'
-import type { InputOutcome } from '../../mempool/input-outcomes.js'
-import type { PendingInputs } from '../../mempool/pending-inputs.js'
-import type { InputSource } from '../../mempool/types.js'
+import { decodeInputContainer, isForged, LIMITS, unlessMalformed } from '../../../base/codec/index.ts'
+import { blake3Hex } from '../../../base/crypto/index.ts'
+import type { Hash, Input, Ledger, PublicKey } from '../../../base/model/index.ts'
+import { isSigned } from '../../../base/model/inputs/index.ts'
+import { BoundedMap } from '../../../base/util/collections/index.ts'
+import { advanceNonces, isStale, type NonceWindow } from '../../../consensus/nonces.ts'
+import type { InputStatus, RejectionReason, SubmitLimits } from '../../api/data.ts'
+import type { InputOutcome } from '../../mempool/input-outcomes.ts'
+import type { PendingInputs } from '../../mempool/pending-inputs.ts'
+import type { InputSource } from '../../mempool/types.ts'
 
 const UNREPORTED_MAX = 4096
 

@@ -7,18 +7,18 @@
  */
 
 import type { Logger } from 'pino'
-import { PROPOSAL_LIMITS } from '../../../base/codec/index.js'
-import type { Hash, Input, Ledger, LedgerInput, ProposalUser } from '../../../base/model/index.js'
-import { carriedIn, waitingIn, workOf } from '../../../base/model/retry.js'
-import { isBeingUpgraded, WIRE, wireOf } from '../../../base/model/wire.js'
-import type { NodeConfig } from '../../../config/index.js'
-import type { Clock, ConnectedUsers } from '../../api/data.js'
-import type { UserLayer } from '../../api/engine.js'
-import { type InputOutcome, STOPPING } from '../../mempool/input-outcomes.js'
-import { PendingInputs } from '../../mempool/pending-inputs.js'
-import type { Chain } from '../driver/chain.js'
-import { BatchIntake } from './batch-intake.js'
-import { type ChainAtStart, SignedInputs } from './signed-inputs.js'
+import { PROPOSAL_LIMITS } from '../../../base/codec/index.ts'
+import type { Hash, Input, Ledger, LedgerInput, ProposalUser } from '../../../base/model/index.ts'
+import { carriedIn, waitingIn, workOf } from '../../../base/model/retry.ts'
+import { isBeingUpgraded, WIRE, wireOf } from '../../../base/model/wire.ts'
+import type { NodeConfig } from '../../../config/index.ts'
+import type { Clock, ConnectedUsers } from '../../api/data.ts'
+import type { UserLayer } from '../../api/engine.ts'
+import { type InputOutcome, STOPPING } from '../../mempool/input-outcomes.ts'
+import { PendingInputs } from '../../mempool/pending-inputs.ts'
+import type { Chain } from '../driver/chain.ts'
+import { BatchIntake } from './batch-intake.ts'
+import { type ChainAtStart, SignedInputs } from './signed-inputs.ts'
 
 /** The node counts as busy for this long after a ledger with inputs. */
 const BUSY_MS = 1000

@@ -1,10 +1,10 @@
 /** Joins the pool of replicas to the programs that read them, which a higher layer builds after the engine. */
 
 import type { Logger } from 'pino'
-import type { StateStore } from '../../../storage/state/index.js'
-import type { Lease, Position, StateReaders } from '../../api/data.js'
-import type { AgreedState } from '../execution/agreed-state.js'
-import { ReplicaPool } from './replica-pool.js'
+import type { StateStore } from '../../../storage/state/index.ts'
+import type { Lease, Position, StateReaders } from '../../api/data.ts'
+import type { AgreedState } from '../execution/agreed-state.ts'
+import { ReplicaPool } from './replica-pool.ts'
 
 export class Leases {
   #readers: StateReaders | undefined

@@ -9,8 +9,8 @@
  */
 
 import type { Logger } from 'pino'
-import { pause } from '../../../base/util/pause.js'
-import { messageOf } from '../../../base/util/thrown.js'
+import { pause } from '../../../base/util/pause.ts'
+import { messageOf } from '../../../base/util/thrown.ts'
 import {
   costOfCopy,
   isStateError,
@@ -19,10 +19,10 @@ import {
   roomForReplicas,
   StateError,
   type StateStore
-} from '../../../storage/state/index.js'
-import type { Lease, Position, StateReaders, StateVersion } from '../../api/data.js'
-import type { AgreedState } from '../execution/agreed-state.js'
-import { SnapshotLender } from './snapshot-lender.js'
+} from '../../../storage/state/index.ts'
+import type { Lease, Position, StateReaders, StateVersion } from '../../api/data.ts'
+import type { AgreedState } from '../execution/agreed-state.ts'
+import { SnapshotLender } from './snapshot-lender.ts'
 
 /** A read waits at least this long for a replica in use before another is made. */
 const GROW_AFTER_MS = 25

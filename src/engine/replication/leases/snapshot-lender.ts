@@ -6,8 +6,8 @@
  * a read, the read was overtaken. Its answer is then discarded, its program is stopped, and the caller repeats it.
  */
 
-import { rootOf, type StateStore } from '../../../storage/state/index.js'
-import type { Lease, StateVersion } from '../../api/data.js'
+import { rootOf, type StateStore } from '../../../storage/state/index.ts'
+import type { Lease, StateVersion } from '../../api/data.ts'
 
 /** Each overtaken read costs a start of the program. After this many in a row, reads wait for their replica. */
 const OVERTAKEN_MAX = 8

@@ -4,14 +4,14 @@
  */
 
 import type { Logger } from 'pino'
-import { exists } from '../../../base/util/files.js'
-import { SetAside } from '../../../base/util/set-aside.js'
-import { type LedgerStore, LedgerStoreError } from '../../../storage/ledger/index.js'
-import type { Lifecycle } from '../../lifecycle/lifecycle.js'
-import type { ConsensusDriver } from '../driver/consensus-driver.js'
-import { forgetJournal } from '../driver/journal-note.js'
-import { restoreResultFromFile } from '../driver/journaled-result.js'
-import type { RestoreGate } from './restore-gate.js'
+import { exists } from '../../../base/util/files.ts'
+import { SetAside } from '../../../base/util/set-aside.ts'
+import { type LedgerStore, LedgerStoreError } from '../../../storage/ledger/index.ts'
+import type { Lifecycle } from '../../lifecycle/lifecycle.ts'
+import type { ConsensusDriver } from '../driver/consensus-driver.ts'
+import { forgetJournal } from '../driver/journal-note.ts'
+import { restoreResultFromFile } from '../driver/journaled-result.ts'
+import type { RestoreGate } from './restore-gate.ts'
 
 interface Voter {
   driver: Pick<ConsensusDriver, 'abstention' | 'config'>

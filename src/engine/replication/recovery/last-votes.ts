@@ -12,16 +12,16 @@ import {
   decodeProposalPayload,
   HASH_BYTES,
   proposalHashOf
-} from '../../../base/codec/index.js'
-import type { ConsensusConfig, Hash, Proposal } from '../../../base/model/index.js'
-import { ifThere } from '../../../base/util/files.js'
-import { NodeError } from '../../../base/util/node-error.js'
-import { shellWord } from '../../../base/util/shell-word.js'
-import { contractPaths } from '../../../config/index.js'
-import { closeLedger, tipOf } from '../../../consensus/close-ledger.js'
-import type { LedgerLink, RecoveredResult } from '../../../storage/ledger/index.js'
-import { JournalError, type JournalRecord, parseJournal } from '../driver/journal-format.js'
-import { seqOfRecord } from '../driver/journaled.js'
+} from '../../../base/codec/index.ts'
+import type { ConsensusConfig, Hash, Proposal } from '../../../base/model/index.ts'
+import { ifThere } from '../../../base/util/files.ts'
+import { NodeError } from '../../../base/util/node-error.ts'
+import { shellWord } from '../../../base/util/shell-word.ts'
+import { contractPaths } from '../../../config/index.ts'
+import { closeLedger, tipOf } from '../../../consensus/close-ledger.ts'
+import type { LedgerLink, RecoveredResult } from '../../../storage/ledger/index.ts'
+import { JournalError, type JournalRecord, parseJournal } from '../driver/journal-format.ts'
+import { seqOfRecord } from '../driver/journaled.ts'
 
 export interface LastVotes {
   /** The highest ledger that the validator has worked on; 0 without a journal. */

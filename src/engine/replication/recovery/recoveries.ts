@@ -7,15 +7,15 @@
  */
 
 import type { Logger } from 'pino'
-import type { Hash, Ledger, PublicKey } from '../../../base/model/index.js'
-import { BoundedMap } from '../../../base/util/collections/index.js'
-import { abbreviate } from '../../../base/util/format.js'
-import { NodeError } from '../../../base/util/node-error.js'
-import type { HelloInfo, Network } from '../../../network/index.js'
-import { type LedgerStore, orNull, type Recovery } from '../../../storage/ledger/index.js'
-import type { LedgerListener } from '../../api/engine.js'
-import { describeGap, findGap } from '../../peers/gap.js'
-import type { Chain } from '../driver/chain.js'
+import type { Hash, Ledger, PublicKey } from '../../../base/model/index.ts'
+import { BoundedMap } from '../../../base/util/collections/index.ts'
+import { abbreviate } from '../../../base/util/format.ts'
+import { NodeError } from '../../../base/util/node-error.ts'
+import type { HelloInfo, Network } from '../../../network/index.ts'
+import { type LedgerStore, orNull, type Recovery } from '../../../storage/ledger/index.ts'
+import type { LedgerListener } from '../../api/engine.ts'
+import { describeGap, findGap } from '../../peers/gap.ts'
+import type { Chain } from '../driver/chain.ts'
 
 type RecoveryNetwork = Pick<Network, 'peer' | 'disconnect'>
 type Greeting = Pick<HelloInfo, 'publicKey' | 'seq' | 'recoveries' | 'newestVersion'>

@@ -12,18 +12,18 @@
  */
 import type { Logger } from 'pino'
 import * as v from 'valibot'
-import type { PublicKey } from '../../../base/model/index.js'
-import type { Network } from '../../../network/index.js'
+import type { PublicKey } from '../../../base/model/index.ts'
+import type { Network } from '../../../network/index.ts'
 import {
   type LedgerStore,
   type MetaStore,
   RESTORED_META,
   readStored,
   writeStored
-} from '../../../storage/ledger/index.js'
-import type { Lifecycle } from '../../lifecycle/lifecycle.js'
-import type { Chain } from '../driver/chain.js'
-import type { ConsensusDriver } from '../driver/consensus-driver.js'
+} from '../../../storage/ledger/index.ts'
+import type { Lifecycle } from '../../lifecycle/lifecycle.ts'
+import type { Chain } from '../driver/chain.ts'
+import type { ConsensusDriver } from '../driver/consensus-driver.ts'
 
 const POLL_MS = 200
 

@@ -1,11 +1,11 @@
 /** Lets the node make a backup on its own machine. The file holds the node's key, and never comes to the browser. */
 import type { ComponentChildren as Children } from 'preact'
 import { useState } from 'preact/hooks'
-import { formatBytes } from '../../../base/util/format.js'
-import type { BackupProgress } from '../types.js'
-import { Loaded, POLL_MS, useData } from './loading.js'
-import { Button, Notice } from './parts.js'
-import { request } from './requests.js'
+import { formatBytes } from '../../../base/util/format.ts'
+import type { BackupProgress } from '../types.ts'
+import { Loaded, POLL_MS, useData } from './loading.tsx'
+import { Button, Notice } from './parts.tsx'
+import { request } from './requests.ts'
 
 function Outcome({ progress }: { progress: BackupProgress }) {
   if (progress.state === 'running') return <Notice tone="plain" text="The backup is being made…" />

@@ -4,13 +4,13 @@
  */
 import { type ComponentChildren as Children, createContext } from 'preact'
 import { useContext, useState } from 'preact/hooks'
-import type { ConfigApproval } from '../../../base/model/index.js'
-import type { ApprovalResult, PendingChangeView } from '../../admin-api/index.js'
-import type { ChangePreview, ChangeProgress, Snapshot } from '../types.js'
-import { Loaded, POLL_MS, useData } from './loading.js'
-import { namerOf } from './members.js'
-import { Button, Card, Dialog, Facts, Notice, Table, useAction, visible } from './parts.js'
-import { request } from './requests.js'
+import type { ConfigApproval } from '../../../base/model/index.ts'
+import type { ApprovalResult, PendingChangeView } from '../../admin-api/index.ts'
+import type { ChangePreview, ChangeProgress, Snapshot } from '../types.ts'
+import { Loaded, POLL_MS, useData } from './loading.tsx'
+import { namerOf } from './members.ts'
+import { Button, Card, Dialog, Facts, Notice, Table, useAction, visible } from './parts.tsx'
+import { request } from './requests.ts'
 
 const TONES = { pending: 'plain', 'in-force': 'good', undone: 'bad', withdrawn: 'warn' } as const
 

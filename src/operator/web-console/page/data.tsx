@@ -1,16 +1,16 @@
 /** The console's Data view: tables, SQL, keys, files and jobs of the agreed state, as a table or as a download. */
 import { useState } from 'preact/hooks'
-import { formatCount } from '../../../base/util/format.js'
+import { formatCount } from '../../../base/util/format.ts'
 import {
   type Cell,
   DEFAULT_DATABASE,
   type QueryHead,
   type QueryReader,
   type QueryRequest
-} from '../../admin-api/query.js'
-import { createExporter, distinctNames, type ExportFormat, textOfCell } from '../../admin-api/query-export.js'
-import type { Snapshot } from '../types.js'
-import { Loaded, useData, useKept } from './loading.js'
+} from '../../admin-api/query.ts'
+import { createExporter, distinctNames, type ExportFormat, textOfCell } from '../../admin-api/query-export.ts'
+import type { Snapshot } from '../types.ts'
+import { Loaded, useData, useKept } from './loading.tsx'
 import {
   Button,
   Card,
@@ -23,8 +23,8 @@ import {
   useAction,
   visible,
   visibleLines
-} from './parts.js'
-import { query } from './requests.js'
+} from './parts.tsx'
+import { query } from './requests.ts'
 
 const SOURCES = { Tables: 'tables', SQL: null, Keys: 'keys', Files: 'files', Paths: 'paths', Jobs: 'jobs' } as const
 const PAGE_ROWS = 50

@@ -1,14 +1,14 @@
 /** Announces a deploy that waits for this validator, and shows its dry run and its differences before the approval. */
 import { useState } from 'preact/hooks'
-import { describeDataChange, needsBackup } from '../../../base/util/data-change-words.js'
-import { formatCount } from '../../../base/util/format.js'
-import type { DeployReview, DryRun, Snapshot } from '../types.js'
-import { useBackup } from './backup.js'
-import { type Followed, Progress, useChanges } from './changes.js'
-import { Loaded, POLL_MS, useData } from './loading.js'
-import { namerOf } from './members.js'
-import { Button, Dialog, formatDuration, formatMoment, Notice, Table, type Tone, useAction, visible } from './parts.js'
-import { request } from './requests.js'
+import { describeDataChange, needsBackup } from '../../../base/util/data-change-words.ts'
+import { formatCount } from '../../../base/util/format.ts'
+import type { DeployReview, DryRun, Snapshot } from '../types.ts'
+import { useBackup } from './backup.tsx'
+import { type Followed, Progress, useChanges } from './changes.tsx'
+import { Loaded, POLL_MS, useData } from './loading.tsx'
+import { namerOf } from './members.ts'
+import { Button, Dialog, formatDuration, formatMoment, Notice, Table, type Tone, useAction, visible } from './parts.tsx'
+import { request } from './requests.ts'
 
 const LINE_TONES: Record<string, Tone> = { '+': 'good', '-': 'bad', '@': 'plain' }
 

@@ -1,17 +1,17 @@
 /** The verdicts of the commands: that of `hp-p2p status` for the first screen, and that of `doctor` as the Health view. */
 
 import { useState } from 'preact/hooks'
-import { formatCount } from '../../../base/util/format.js'
-import { ALL_IS_WELL, judgeChecks, summarize } from '../../admin-api/conditions.js'
-import type { CheckState, DoctorCheck } from '../../admin-api/index.js'
-import { describeSurvival } from '../../admin-api/resilience-words.js'
-import type { Overview, Snapshot } from '../types.js'
-import { useBackup } from './backup.js'
-import { Loaded, useData } from './loading.js'
-import { namerOf } from './members.js'
-import { Badge, Button, Card, formatClock, Notice, Prose, SignInHint, type Tone, visible } from './parts.js'
-import { request } from './requests.js'
-import { Webhooks } from './webhooks.js'
+import { formatCount } from '../../../base/util/format.ts'
+import { ALL_IS_WELL, judgeChecks, summarize } from '../../admin-api/conditions.ts'
+import type { CheckState, DoctorCheck } from '../../admin-api/index.ts'
+import { describeSurvival } from '../../admin-api/resilience-words.ts'
+import type { Overview, Snapshot } from '../types.ts'
+import { useBackup } from './backup.tsx'
+import { Loaded, useData } from './loading.tsx'
+import { namerOf } from './members.ts'
+import { Badge, Button, Card, formatClock, Notice, Prose, SignInHint, type Tone, visible } from './parts.tsx'
+import { request } from './requests.ts'
+import { Webhooks } from './webhooks.tsx'
 
 /** The worst state comes first. */
 const TONES: Record<CheckState, Tone> = { problem: 'bad', warning: 'warn', note: 'plain', ok: 'good' }

@@ -1,10 +1,10 @@
 /** The console's Ledgers view: a table of recent ledgers, and a dialog with one ledger's inputs and outputs. */
 import { useState } from 'preact/hooks'
-import { formatBytes } from '../../../base/util/format.js'
-import type { ContentView, LedgerView } from '../../admin-api/index.js'
-import type { Details, LedgerRow, Overview, Snapshot } from '../types.js'
-import { Loaded, POLL_MS, useData } from './loading.js'
-import { namerOf } from './members.js'
+import { formatBytes } from '../../../base/util/format.ts'
+import type { ContentView, LedgerView } from '../../admin-api/index.ts'
+import type { Details, LedgerRow, Overview, Snapshot } from '../types.ts'
+import { Loaded, POLL_MS, useData } from './loading.tsx'
+import { namerOf } from './members.ts'
 import {
   Badge,
   Button,
@@ -21,8 +21,8 @@ import {
   Table,
   Toggle,
   visibleLines
-} from './parts.js'
-import { request } from './requests.js'
+} from './parts.tsx'
+import { request } from './requests.ts'
 
 /** The other results, `ok` and `failed`, need no translation. */
 const RESULT_WORDS: Record<string, string> = { void: 'discarded (void)', 'state-only': 'outputs dropped' }

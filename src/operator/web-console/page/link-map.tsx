@@ -1,6 +1,6 @@
 /** The diagram of this node's peer connections in the console's Network view. */
-import type { Snapshot } from '../types.js'
-import { describeLink, namerOf, statusOf } from './members.js'
+import type { Snapshot } from '../types.ts'
+import { describeLink, namerOf, statusOf } from './members.ts'
 
 const RADIUS = 100
 /** So many labels of this length fit side by side. */

@@ -7,8 +7,8 @@
 import { focusManager, QueryClient, useQuery, useQueryClient } from '@tanstack/preact-query'
 import type { ComponentChildren as Children } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import { Button, Notice } from './parts.js'
-import { CallError } from './requests.js'
+import { Button, Notice } from './parts.tsx'
+import { CallError } from './requests.ts'
 
 export const POLL_MS = 1000
 

@@ -1,10 +1,10 @@
 /** The console's Logs view, which tails the contract's stdout and stderr and the node's log. */
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-import type { LogEntry, LogSource } from '../../../base/logs/index.js'
-import type { Snapshot } from '../types.js'
-import { Loaded, POLL_MS, useData } from './loading.js'
-import { Card, formatMoment, SignInHint, Toggle, visible } from './parts.js'
-import { request } from './requests.js'
+import type { LogEntry, LogSource } from '../../../base/logs/index.ts'
+import type { Snapshot } from '../types.ts'
+import { Loaded, POLL_MS, useData } from './loading.tsx'
+import { Card, formatMoment, SignInHint, Toggle, visible } from './parts.tsx'
+import { request } from './requests.ts'
 
 const END_PX = 24
 

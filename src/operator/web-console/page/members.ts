@@ -1,6 +1,6 @@
 /** Turns the status of a member, which is this node or a peer, into the labels that the console shows. */
-import type { Details, Member, Snapshot } from '../types.js'
-import { formatMoment, type Tone } from './parts.js'
+import type { Details, Member, Snapshot } from '../types.ts'
+import { formatMoment, type Tone } from './parts.tsx'
 
 export type NameOf = (publicKey: string) => string
 

@@ -3,11 +3,11 @@
  * connect to a peer, ban one, and approve adding or removing a validator.
  */
 import { useState } from 'preact/hooks'
-import { formatBytes } from '../../../base/util/format.js'
-import type { Member, Snapshot } from '../types.js'
-import { useChanges } from './changes.js'
-import { LinkMap } from './link-map.js'
-import { describeLink, namerOf, statusOf } from './members.js'
+import { formatBytes } from '../../../base/util/format.ts'
+import type { Member, Snapshot } from '../types.ts'
+import { useChanges } from './changes.tsx'
+import { LinkMap } from './link-map.tsx'
+import { describeLink, namerOf, statusOf } from './members.ts'
 import {
   Badge,
   Button,
@@ -23,8 +23,8 @@ import {
   Table,
   useAction,
   visible
-} from './parts.js'
-import { request } from './requests.js'
+} from './parts.tsx'
+import { request } from './requests.ts'
 
 function Strip({ participation }: Member) {
   if (participation.length === 0) return <span class="plain">none seen yet</span>

@@ -1,7 +1,7 @@
 /** The console's Requests view: what users have asked and got, and a dialog with one request and its logged lines. */
 import { useState } from 'preact/hooks'
-import { formatBytes, formatCount } from '../../../base/util/format.js'
-import { describeAwaited } from '../../admin-api/history-words.js'
+import { formatBytes, formatCount } from '../../../base/util/format.ts'
+import { describeAwaited } from '../../admin-api/history-words.ts'
 import {
   type LoggedLine,
   OUTCOME_WORDS,
@@ -12,10 +12,10 @@ import {
   type RequestSearch,
   type RequestsFound,
   type RequestText
-} from '../../admin-api/request-list.js'
-import type { Details, Snapshot } from '../types.js'
-import { FailureOf } from './ledgers.js'
-import { type Data, Loaded, useData } from './loading.js'
+} from '../../admin-api/request-list.ts'
+import type { Details, Snapshot } from '../types.ts'
+import { FailureOf } from './ledgers.tsx'
+import { type Data, Loaded, useData } from './loading.tsx'
 import {
   Badge,
   Button,
@@ -30,8 +30,8 @@ import {
   type Tone,
   visible,
   visibleLines
-} from './parts.js'
-import { request } from './requests.js'
+} from './parts.tsx'
+import { request } from './requests.ts'
 
 const TONES: Record<RequestOutcome, Tone> = {
   ok: 'good',

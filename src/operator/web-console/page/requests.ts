@@ -1,5 +1,5 @@
 /** The console page's client for the node's API (../api.ts). Views do not call it to read: see loading.tsx. */
-import { QueryError, type QueryReader, type QueryRequest, readQueryAnswer } from '../../admin-api/query.js'
+import { QueryError, type QueryReader, type QueryRequest, readQueryAnswer } from '../../admin-api/query.ts'
 
 export const SESSION = 'session'
 const QUERY_PATH = 'v1/state/query'

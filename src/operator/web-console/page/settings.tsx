@@ -1,8 +1,8 @@
 /** The console's Settings view: the program in force, and the consensus settings. */
 import { useState } from 'preact/hooks'
-import type { Overview, Snapshot } from '../types.js'
-import { useChanges } from './changes.js'
-import { Card, Dialog, formatNumber, Prompt, Prose, SignInHint, Table } from './parts.js'
+import type { Overview, Snapshot } from '../types.ts'
+import { useChanges } from './changes.tsx'
+import { Card, Dialog, formatNumber, Prompt, Prose, SignInHint, Table } from './parts.tsx'
 
 type Setting = Overview['settings'][number]
 

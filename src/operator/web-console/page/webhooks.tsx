@@ -1,9 +1,9 @@
 /** The Health view's cards with each webhook's last attempts. They quote receivers, so only an operator gets them. */
-import type { IntegrationRow } from '../../admin-api/integrations.js'
-import { describeAttempt } from '../../admin-api/webhook-words.js'
-import { Loaded, POLL_MS, useData } from './loading.js'
-import { Badge, Card, formatClock, Table, visible } from './parts.js'
-import { request } from './requests.js'
+import type { IntegrationRow } from '../../admin-api/integrations.ts'
+import { describeAttempt } from '../../admin-api/webhook-words.ts'
+import { Loaded, POLL_MS, useData } from './loading.tsx'
+import { Badge, Card, formatClock, Table, visible } from './parts.tsx'
+import { request } from './requests.ts'
 
 const TONES = { delivered: 'good', rejected: 'warn', unsent: 'warn', failed: 'bad' } as const
 

@@ -6,13 +6,13 @@
  * too. It then applies its user-defined functions again, and the pragmas that were set before its first use, so that a
  * node behaves the same whether or not its process has just started.
  */
-import type { Database } from '../api.js'
-import { FILE } from '../sqlite-driver.js'
-import { type Control, isOrdinary, type Ordinary, planOf, type Setting } from './plan.js'
-import type { DbSession } from './session.js'
-import { statementsOf } from './sql-text.js'
-import { HandleStatement, type Owner } from './statement.js'
-import { type Callback, callDriver, exactFunction, exactStep } from './values.js'
+import type { Database } from '../api.ts'
+import { FILE } from '../sqlite-driver.ts'
+import { type Control, isOrdinary, type Ordinary, planOf, type Setting } from './plan.ts'
+import type { DbSession } from './session.ts'
+import { statementsOf } from './sql-text.ts'
+import { HandleStatement, type Owner } from './statement.ts'
+import { type Callback, callDriver, exactFunction, exactStep } from './values.ts'
 
 /** Stands for a call of the driver that may write. */
 const FOREIGN_WRITE: Ordinary = { kind: 'write', sql: '', makesDirty: true }

@@ -12,10 +12,10 @@
  *
  * protocols/key-value.md lists the conditions under "Keeping the connection".
  */
-import { foldBytes, SQL_FOLD } from '../lists/fold.js'
-import type { Connection, DriverStatement } from '../sqlite-driver.js'
-import { EARLIER_CHANGES, KEPT_LIMITS, type Ordinary } from './plan.js'
-import { callDriver, narrow } from './values.js'
+import { foldBytes, SQL_FOLD } from '../lists/fold.ts'
+import type { Connection, DriverStatement } from '../sqlite-driver.ts'
+import { EARLIER_CHANGES, KEPT_LIMITS, type Ordinary } from './plan.ts'
+import { callDriver, narrow } from './values.ts'
 
 /** Such a schema lets a request roll back the transaction, or keep it from committing. */
 const FIND_RISK = "SELECT 1 FROM sqlite_master WHERE sql LIKE '%rollback%' OR sql LIKE '%deferred%'"

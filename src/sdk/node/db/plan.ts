@@ -8,8 +8,8 @@
  * - `Setting`: a pragma that changes how statements behave, which the session applies.
  * - `Ordinary`: anything that SQLite runs, perhaps rewritten. For example, `INSERT OR ROLLBACK` becomes `OR ABORT`.
  */
-import { type Token, tokensOf, unquote } from './sql-text.js'
-import { checkSurrogates } from './values.js'
+import { type Token, tokensOf, unquote } from './sql-text.ts'
+import { checkSurrogates } from './values.ts'
 
 /** A statement that SQLite runs. */
 export interface Ordinary {

@@ -7,8 +7,8 @@
  * transaction, such as a constraint with ON CONFLICT ROLLBACK. Before such SQL, the session commits the earlier
  * requests (`isolate`), or refuses the write if it is too late for that.
  */
-import type { Link } from './link.js'
-import type { Control, Ordinary, Setting } from './plan.js'
+import type { Link } from './link.ts'
+import type { Control, Ordinary, Setting } from './plan.ts'
 
 const LOST = 'SQLite has rolled back all changes of this request, which therefore fails'
 const ALL_LOST = "SQLite has rolled back the ledger's transaction, as it does when the disk or memory is full"

@@ -4,12 +4,12 @@
  * connection on which it runs. Plain statements share the connection's cache of compiled statements.
  */
 
-import type { Statement } from '../api.js'
-import type { DriverStatement } from '../sqlite-driver.js'
-import type { Link } from './link.js'
-import { isOrdinary, keptPlanOf, type Ordinary, type Plan } from './plan.js'
-import type { DbSession } from './session.js'
-import { callDriver, narrow, toParameters } from './values.js'
+import type { Statement } from '../api.ts'
+import type { DriverStatement } from '../sqlite-driver.ts'
+import type { Link } from './link.ts'
+import { isOrdinary, keptPlanOf, type Ordinary, type Plan } from './plan.ts'
+import type { DbSession } from './session.ts'
+import { callDriver, narrow, toParameters } from './values.ts'
 
 /** What a statement needs of its handle. */
 export interface Owner {

@@ -2,7 +2,7 @@
  * Converts values on their way into and out of SQLite, so that a value either comes back as it was stored or is
  * refused. The drivers alone would silently store NULL for NaN, or round a large integer.
  */
-import { tokensOf } from './sql-text.js'
+import { tokensOf } from './sql-text.ts'
 
 const SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER)
 const SAFE_MIN = -SAFE_MAX

@@ -1,5 +1,5 @@
-import type { Ledger } from '../api.js'
-import { ANNOUNCE, type Announcements } from './announcements.js'
+import type { Ledger } from '../api.ts'
+import { ANNOUNCE, type Announcements } from './announcements.ts'
 
 /**
  * Tells the members who may see a row of a live list that it has changed. Announce a new or changed row whole on the topic

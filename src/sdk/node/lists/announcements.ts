@@ -10,10 +10,10 @@
  * - Signals come last. A page applies the rows that arrive during its read, and an older row would overwrite a newer one.
  * - Until the end, a batch takes only the room for its programs' signals, and for a public one as the last resort.
  */
-import { limits, Refusal } from '../api.js'
-import { addressEvent, bytesToAddress, checkKey, formatEvent, KEY_BYTES } from '../events.js'
-import type { Outputs } from '../outputs.js'
-import { listOf } from './filter.js'
+import { limits, Refusal } from '../api.ts'
+import { addressEvent, bytesToAddress, checkKey, formatEvent, KEY_BYTES } from '../events.ts'
+import type { Outputs } from '../outputs.ts'
+import { listOf } from './filter.ts'
 
 /** A test may import another copy of the library than the one that is bundled into its contract. */
 export const ANNOUNCE = Symbol.for('hp-p2p announce')

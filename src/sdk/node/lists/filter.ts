@@ -2,7 +2,7 @@
  * Parses the `sort` and `where` of a live list. docs/events.md describes the language. select.ts turns the result into
  * SQL, and the client's live/query.ts applies it to announced rows. The two must agree on every row.
  */
-import { fold } from './fold.js'
+import { fold } from './fold.ts'
 
 export const BOUNDS = { gt: '>', gte: '>=', lt: '<', lte: '<=' }
 export type Bound = keyof typeof BOUNDS

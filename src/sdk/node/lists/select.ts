@@ -1,9 +1,9 @@
 // Reads one page of a live list from SQLite. Any user can send a page request, so field names must be plain words, and
 // all values are bound as parameters. The client applies the same filter and order to announced rows, and knows nothing
 // of a column's collation or type affinity. So neither may change the result.
-import { type Ledger, Refusal } from '../api.js'
-import { BOUNDS, isRecord, parseSortKey, parseWhere, type SortKey, type Test, withTieBreak } from './filter.js'
-import { fold, SQL_FOLD } from './fold.js'
+import { type Ledger, Refusal } from '../api.ts'
+import { BOUNDS, isRecord, parseSortKey, parseWhere, type SortKey, type Test, withTieBreak } from './filter.ts'
+import { fold, SQL_FOLD } from './fold.ts'
 
 /** The page of a live list that a client asks for. */
 export interface Page {

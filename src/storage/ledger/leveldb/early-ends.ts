@@ -6,8 +6,8 @@
 
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { statOrNull } from '../../../base/util/files.js'
-import { emptyDamagedBlocks } from './sstable-repair.js'
+import { statOrNull } from '../../../base/util/files.ts'
+import { emptyDamagedBlocks } from './sstable-repair.ts'
 
 /** This file has one byte for each consecutive start whose process ended early. LevelDB ignores the file. */
 const STARTS = 'starts'

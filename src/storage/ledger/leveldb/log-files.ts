@@ -5,11 +5,11 @@
 
 import { link, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { LOST } from '../../../base/leveldb/file-names.js'
-import { syncDir } from '../../../base/util/durable-file.js'
-import { makeDirs } from '../../../base/util/files.js'
-import { errorCodeOf } from '../../../base/util/thrown.js'
-import { checksumOf, copyToLost } from './sstable-repair.js'
+import { LOST } from '../../../base/leveldb/file-names.ts'
+import { syncDir } from '../../../base/util/durable-file.ts'
+import { makeDirs } from '../../../base/util/files.ts'
+import { errorCodeOf } from '../../../base/util/thrown.ts'
+import { checksumOf, copyToLost } from './sstable-repair.ts'
 
 const BLOCK_BYTES = 32_768
 /** A record begins with a checksum of 4 bytes, a length of 2, and a type. The checksum covers the type and the data. */

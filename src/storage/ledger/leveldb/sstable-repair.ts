@@ -7,11 +7,11 @@
 import { copyFile, open, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { uncompress } from 'snappyjs'
-import { LOST } from '../../../base/leveldb/file-names.js'
-import { syncDir } from '../../../base/util/durable-file.js'
-import { makeDirs, withOpen } from '../../../base/util/files.js'
-import { errorCodeOf, messageOf } from '../../../base/util/thrown.js'
-import { LedgerStoreError, REMEDY_DAMAGED } from '../errors.js'
+import { LOST } from '../../../base/leveldb/file-names.ts'
+import { syncDir } from '../../../base/util/durable-file.ts'
+import { makeDirs, withOpen } from '../../../base/util/files.ts'
+import { errorCodeOf, messageOf } from '../../../base/util/thrown.ts'
+import { LedgerStoreError, REMEDY_DAMAGED } from '../errors.ts'
 
 const FOOTER_BYTES = 48
 const MAGIC = 0xdb4775248b80fb57n

@@ -3,14 +3,14 @@
  * two Merkle trees and fetches only the listings of directories whose hashes differ, never file content.
  */
 
-import type { DifferenceKind, EntrySummary, StateDifference } from '../../../base/model/differences.js'
-import type { Hash } from '../../../base/model/index.js'
-import { Pacer } from '../../../base/util/pacer.js'
-import type { StateError } from '../disk/errors.js'
-import { DEFAULT_LIMITS, type StateLimits } from '../disk/limits.js'
-import { type DirNode, type FileNode, rootOf, sameNode, type TreeNode } from '../tree/tree.js'
-import { type FetchChunks, fetchAll } from './fetcher.js'
-import { fetchTree } from './target-tree.js'
+import type { DifferenceKind, EntrySummary, StateDifference } from '../../../base/model/differences.ts'
+import type { Hash } from '../../../base/model/index.ts'
+import { Pacer } from '../../../base/util/pacer.ts'
+import type { StateError } from '../disk/errors.ts'
+import { DEFAULT_LIMITS, type StateLimits } from '../disk/limits.ts'
+import { type DirNode, type FileNode, rootOf, sameNode, type TreeNode } from '../tree/tree.ts'
+import { type FetchChunks, fetchAll } from './fetcher.ts'
+import { fetchTree } from './target-tree.ts'
 
 export interface StateDiff {
   localRoot: Hash

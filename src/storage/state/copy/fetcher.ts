@@ -9,9 +9,9 @@
 
 import { setMaxListeners } from 'node:events'
 import { pipe } from 'it-pipe'
-import { toError } from '../../../base/util/thrown.js'
-import { StateError } from '../disk/errors.js'
-import { type ChunkWant, isChunk } from '../tree/chunks.js'
+import { toError } from '../../../base/util/thrown.ts'
+import { StateError } from '../disk/errors.ts'
+import { type ChunkWant, isChunk } from '../tree/chunks.ts'
 
 /** A source's answer. `chunks[i]` belongs to `wants[i]`, and is undefined if the source does not have that chunk. */
 export interface ChunkAnswer {

@@ -3,11 +3,11 @@
  * This index lets the copy read them from disk instead of downloading them.
  */
 
-import type { Hash } from '../../../base/model/index.js'
-import { BlockSource } from '../snapshot/source.js'
-import { ZERO_BLOCK, ZERO_BLOCK_HASH } from '../tree/changes.js'
-import type { ChunkWant } from '../tree/chunks.js'
-import { blockCount, blockHash, type DirNode, type FileNode, findNode, hasBlock } from '../tree/tree.js'
+import type { Hash } from '../../../base/model/index.ts'
+import { BlockSource } from '../snapshot/source.ts'
+import { ZERO_BLOCK, ZERO_BLOCK_HASH } from '../tree/changes.ts'
+import type { ChunkWant } from '../tree/chunks.ts'
+import { blockCount, blockHash, type DirNode, type FileNode, findNode, hasBlock } from '../tree/tree.ts'
 
 const INDEXED_MAX = 256 * 1024
 

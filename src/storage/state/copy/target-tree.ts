@@ -4,8 +4,8 @@
  * file content.
  */
 
-import type { Hash } from '../../../base/model/index.js'
-import { StateError } from '../disk/errors.js'
+import type { Hash } from '../../../base/model/index.ts'
+import { StateError } from '../disk/errors.ts'
 import {
   DEPTH_MAX,
   LINK_BYTES_MAX,
@@ -13,9 +13,9 @@ import {
   NAME_BYTES_MAX,
   PATH_BYTES_MAX,
   type StateLimits
-} from '../disk/limits.js'
-import { type ChunkWant, chunkBytes, ROOT_LEVEL, rootWant } from '../tree/chunks.js'
-import { makeDir } from '../tree/directory.js'
+} from '../disk/limits.ts'
+import { type ChunkWant, chunkBytes, ROOT_LEVEL, rootWant } from '../tree/chunks.ts'
+import { makeDir } from '../tree/directory.ts'
 import {
   blockCount,
   type DirNode,
@@ -29,8 +29,8 @@ import {
   NO_BLOCKS,
   rootOf,
   type TreeNode
-} from '../tree/tree.js'
-import type { FetchMany } from './fetcher.js'
+} from '../tree/tree.ts'
+import type { FetchMany } from './fetcher.ts'
 
 /** The largest size of an entry in a listing. */
 const ENTRY_BYTES_MAX = 2 + NAME_BYTES_MAX + Math.max(2 + LINK_BYTES_MAX, 40)

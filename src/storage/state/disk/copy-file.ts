@@ -1,8 +1,8 @@
 /** Copies large state files cheaply, with reflinks where the file system has them, and without filling their holes. */
 
 import fs from 'node:fs'
-import { readAt, writeAt } from '../../../base/util/file-io.js'
-import { OPEN_CREATE, OPEN_READ } from './files.js'
+import { readAt, writeAt } from '../../../base/util/file-io.ts'
+import { OPEN_CREATE, OPEN_READ } from './files.ts'
 
 const { COPYFILE_EXCL, COPYFILE_FICLONE, COPYFILE_FICLONE_FORCE } = fs.constants
 

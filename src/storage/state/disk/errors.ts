@@ -1,6 +1,6 @@
 /** The error type of src/storage/state, and the classification of system errors into damage, a full disk and other faults. */
 
-import { errorCodeOf, messageOf } from '../../../base/util/thrown.js'
+import { errorCodeOf, messageOf } from '../../../base/util/thrown.ts'
 
 export type StateErrorCode =
   /** An entry that cannot be part of a state: device, socket, pipe, symlink that leaves the tree, bad name. */

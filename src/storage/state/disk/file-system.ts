@@ -5,8 +5,8 @@
 
 import fs from 'node:fs'
 import path from 'node:path'
-import { removeTree } from '../../../base/util/remove-tree.js'
-import { errorCodeOf } from '../../../base/util/thrown.js'
+import { removeTree } from '../../../base/util/remove-tree.ts'
+import { errorCodeOf } from '../../../base/util/thrown.ts'
 
 /** The default file systems of Linux pass all trials. */
 export const FILE_SYSTEM_ADVICE =

@@ -3,7 +3,7 @@
 import { execFile } from 'node:child_process'
 import fs from 'node:fs'
 import { promisify } from 'node:util'
-import { errorCodeOf } from '../../../base/util/thrown.js'
+import { errorCodeOf } from '../../../base/util/thrown.ts'
 
 const fsync = promisify(fs.fsync)
 const O = fs.constants

@@ -1,7 +1,7 @@
 /** Creates the state directory and the store's private directory, and checks that rename(2) works between them. */
 
 import fs from 'node:fs'
-import { StateError } from './errors.js'
+import { StateError } from './errors.ts'
 
 /** The advice for a state directory that is a symlink. That is refused, because a contract could redirect the link. */
 export const LINKED_STATE =

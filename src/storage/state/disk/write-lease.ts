@@ -9,7 +9,7 @@
 
 import fs from 'node:fs'
 import path from 'node:path'
-import { orElse } from '../../../base/util/thrown.js'
+import { orElse } from '../../../base/util/thrown.ts'
 
 const RENEWAL_MS = 1000
 const LEASE_MS = 2 * RENEWAL_MS

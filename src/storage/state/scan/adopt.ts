@@ -4,11 +4,11 @@
  */
 
 import fs from 'node:fs'
-import { Pacer } from '../../../base/util/pacer.js'
-import { StateError } from '../disk/errors.js'
-import type { Update } from '../tree/name-map.js'
-import { type DirNode, sameNode } from '../tree/tree.js'
-import { asDir, NOTHING_TRACKED, type Tracked, type TrackedDir, trackFile, updateTracked } from './tracked.js'
+import { Pacer } from '../../../base/util/pacer.ts'
+import { StateError } from '../disk/errors.ts'
+import type { Update } from '../tree/name-map.ts'
+import { type DirNode, sameNode } from '../tree/tree.ts'
+import { asDir, NOTHING_TRACKED, type Tracked, type TrackedDir, trackFile, updateTracked } from './tracked.ts'
 
 /**
  * Returns what a scan would find after the store has made `dir` equal to `node`. No file is read.

@@ -7,11 +7,11 @@
  */
 
 import fs from 'node:fs'
-import { hasNoWriter, IN, type Inotify } from '../../../base/system/inotify.js'
-import { OPEN_READ } from '../disk/files.js'
-import { compareNames } from '../tree/name-map.js'
-import { decodeText } from '../tree/tree.js'
-import { hasSameStat, isTrackedDir, type Tracked, type TrackedDir, type TrackedFile } from './tracked.js'
+import { hasNoWriter, IN, type Inotify } from '../../../base/system/inotify.ts'
+import { OPEN_READ } from '../disk/files.ts'
+import { compareNames } from '../tree/name-map.ts'
+import { decodeText } from '../tree/tree.ts'
+import { hasSameStat, isTrackedDir, type Tracked, type TrackedDir, type TrackedFile } from './tracked.ts'
 
 export type Listener = (mask: number, name: Buffer) => void
 

@@ -6,11 +6,11 @@
 import { randomUUID } from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
-import { isOnLocalDisk } from '../../../base/system/file-system-kind.js'
-import { zeroThroughMapping } from '../../../base/system/mapped-write.js'
-import { usesLinux } from '../../../base/system/platform.js'
-import { withFd } from '../../../base/util/files.js'
-import { trustAt } from './tracked.js'
+import { isOnLocalDisk } from '../../../base/system/file-system-kind.ts'
+import { zeroThroughMapping } from '../../../base/system/mapped-write.ts'
+import { usesLinux } from '../../../base/system/platform.ts'
+import { withFd } from '../../../base/util/files.ts'
+import { trustAt } from './tracked.ts'
 
 /** The trials set the file's mtime to this time first, so that none has to wait for the clock to tick. */
 const LONG_AGO = new Date('2001-01-01T00:00:00Z')

@@ -2,12 +2,12 @@
 
 import fs from 'node:fs'
 import path from 'node:path'
-import type { Hash } from '../../../base/model/index.js'
-import { errorCodeOf } from '../../../base/util/thrown.js'
-import { StateError } from '../disk/errors.js'
-import { DEFAULT_LIMITS, type StateLimits } from '../disk/limits.js'
-import { type DirNode, rootOf } from '../tree/tree.js'
-import { Scanner } from './scanner.js'
+import type { Hash } from '../../../base/model/index.ts'
+import { errorCodeOf } from '../../../base/util/thrown.ts'
+import { StateError } from '../disk/errors.ts'
+import { DEFAULT_LIMITS, type StateLimits } from '../disk/limits.ts'
+import { type DirNode, rootOf } from '../tree/tree.ts'
+import { Scanner } from './scanner.ts'
 
 export interface HashedState {
   root: Hash

@@ -7,10 +7,10 @@ import { spawnSync } from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 import type { Logger } from 'pino'
-import { Mutex } from '../../../base/util/mutex.js'
-import { loadIndex, NO_INDEX, type ScanIndex, saveIndex } from './index-file.js'
-import type { ScanStats } from './scanner.js'
-import { visitWritten } from './tracked.js'
+import { Mutex } from '../../../base/util/mutex.ts'
+import { loadIndex, NO_INDEX, type ScanIndex, saveIndex } from './index-file.ts'
+import type { ScanStats } from './scanner.ts'
+import { visitWritten } from './tracked.ts'
 
 /** The index is saved once a restart would have to rehash this much. */
 const UNSAVED_BYTES_MAX = 64 * 1024 * 1024

@@ -4,10 +4,10 @@
  */
 
 import { readFile } from 'node:fs/promises'
-import { blake3 } from '../../../base/crypto/index.js'
-import { replaceFile } from '../../../base/util/durable-file.js'
-import { Pacer } from '../../../base/util/pacer.js'
-import { blockCount, type DirNode, type FileNode, HASH_BYTES, makeFile, sameNode, type TreeNode } from '../tree/tree.js'
+import { blake3 } from '../../../base/crypto/index.ts'
+import { replaceFile } from '../../../base/util/durable-file.ts'
+import { Pacer } from '../../../base/util/pacer.ts'
+import { blockCount, type DirNode, type FileNode, HASH_BYTES, makeFile, sameNode, type TreeNode } from '../tree/tree.ts'
 import {
   isTrackedDir,
   NOTHING_TRACKED,
@@ -16,7 +16,7 @@ import {
   type TrackedDir,
   type TrackedFile,
   updateTracked
-} from './tracked.js'
+} from './tracked.ts'
 
 /** The results of the last scans. They are saved so that a restart reads only the files that changed. */
 export interface ScanIndex {

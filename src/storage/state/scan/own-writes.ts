@@ -8,10 +8,10 @@
 
 import fs, { type BigIntStats } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Part, WrittenFile } from '../../../base/system/file-writes.js'
-import type { TreeNode } from '../tree/tree.js'
-import type { PageHashes } from './page-hashes.js'
-import { hasSameStat, isTrusted, type TrackedFile } from './tracked.js'
+import type { Part, WrittenFile } from '../../../base/system/file-writes.ts'
+import type { TreeNode } from '../tree/tree.ts'
+import type { PageHashes } from './page-hashes.ts'
+import { hasSameStat, isTrusted, type TrackedFile } from './tracked.ts'
 
 /** Timestamps come from a clock that ticks at least every 10 ms. */
 const TICK_MS_MAX = 12

@@ -7,12 +7,12 @@
  */
 
 import fs from 'node:fs'
-import { BLOCK_PAGES, PAGE_BYTES, PAGE_VALUES_BYTES, PageHasher } from '../../../base/crypto/index.js'
-import type { Hash } from '../../../base/model/index.js'
-import type { Part } from '../../../base/system/file-writes.js'
-import { usesLinux } from '../../../base/system/platform.js'
-import { BLOCK_BYTES } from '../disk/limits.js'
-import { blockCount, type DirNode, HASH_BYTES } from '../tree/tree.js'
+import { BLOCK_PAGES, PAGE_BYTES, PAGE_VALUES_BYTES, PageHasher } from '../../../base/crypto/index.ts'
+import type { Hash } from '../../../base/model/index.ts'
+import type { Part } from '../../../base/system/file-writes.ts'
+import { usesLinux } from '../../../base/system/platform.ts'
+import { BLOCK_BYTES } from '../disk/limits.ts'
+import { blockCount, type DirNode, HASH_BYTES } from '../tree/tree.ts'
 
 const ENTRY_BYTES = HASH_BYTES + PAGE_VALUES_BYTES
 /** Entries are allocated together, for this many adjacent blocks. */

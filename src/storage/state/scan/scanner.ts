@@ -14,10 +14,10 @@
 
 import fs, { type BigIntStats } from 'node:fs'
 import path from 'node:path'
-import { Pacer } from '../../../base/util/pacer.js'
-import { removeTree } from '../../../base/util/remove-tree.js'
-import { errorCodeOf } from '../../../base/util/thrown.js'
-import { copyFile } from '../disk/copy-file.js'
+import { Pacer } from '../../../base/util/pacer.ts'
+import { removeTree } from '../../../base/util/remove-tree.ts'
+import { errorCodeOf } from '../../../base/util/thrown.ts'
+import { copyFile } from '../disk/copy-file.ts'
 import {
   isDenied,
   isInterference,
@@ -26,12 +26,12 @@ import {
   isUnreadable,
   StateError,
   toStateError
-} from '../disk/errors.js'
-import { DIR_MODE, EXECUTABLE_MODE, FILE_MODE } from '../disk/files.js'
-import { DEPTH_MAX, PATH_BYTES_MAX, type StateLimits } from '../disk/limits.js'
-import { LINKED_STATE } from '../disk/places.js'
-import { changedBlocks } from '../tree/changes.js'
-import type { Update } from '../tree/name-map.js'
+} from '../disk/errors.ts'
+import { DIR_MODE, EXECUTABLE_MODE, FILE_MODE } from '../disk/files.ts'
+import { DEPTH_MAX, PATH_BYTES_MAX, type StateLimits } from '../disk/limits.ts'
+import { LINKED_STATE } from '../disk/places.ts'
+import { changedBlocks } from '../tree/changes.ts'
+import type { Update } from '../tree/name-map.ts'
 import {
   checkLinkTarget,
   checkName,
@@ -40,10 +40,10 @@ import {
   type LinkNode,
   sameNode,
   type TreeNode
-} from '../tree/tree.js'
-import type { DirWatch } from './dir-watch.js'
-import { hashFile } from './hash-file.js'
-import type { OwnWrites } from './own-writes.js'
+} from '../tree/tree.ts'
+import type { DirWatch } from './dir-watch.ts'
+import { hashFile } from './hash-file.ts'
+import type { OwnWrites } from './own-writes.ts'
 import {
   asDir,
   asFile,
@@ -60,7 +60,7 @@ import {
   trackFile,
   trustAt,
   updateTracked
-} from './tracked.js'
+} from './tracked.ts'
 
 /** An entry that the expected tree lacks, or has with other content. */
 export interface ForeignEntry {

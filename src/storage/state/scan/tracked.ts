@@ -7,11 +7,11 @@
  */
 
 import type { BigIntStats } from 'node:fs'
-import { Pacer } from '../../../base/util/pacer.js'
-import { updateDir } from '../tree/directory.js'
-import { NameMap, type Update } from '../tree/name-map.js'
-import { type DirNode, EMPTY_DIR, type FileNode, type LinkNode, sameNode, type TreeNode } from '../tree/tree.js'
-import { isUploadPath } from '../tree/uploads.js'
+import { Pacer } from '../../../base/util/pacer.ts'
+import { updateDir } from '../tree/directory.ts'
+import { NameMap, type Update } from '../tree/name-map.ts'
+import { type DirNode, EMPTY_DIR, type FileNode, type LinkNode, sameNode, type TreeNode } from '../tree/tree.ts'
+import { isUploadPath } from '../tree/uploads.ts'
 
 /**
  * Whether unchanged stat data prove unchanged content. With 'never', the file was scanned so soon after a write that

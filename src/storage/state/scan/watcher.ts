@@ -5,10 +5,10 @@
 
 import fs from 'node:fs'
 import type { Logger } from 'pino'
-import { Inotify } from '../../../base/system/inotify.js'
-import { errorCodeOf, messageOf } from '../../../base/util/thrown.js'
-import { backoff, DirWatch, type Listener, RETRY_SCANS, type Watches } from './dir-watch.js'
-import type { TrackedDir } from './tracked.js'
+import { Inotify } from '../../../base/system/inotify.ts'
+import { errorCodeOf, messageOf } from '../../../base/util/thrown.ts'
+import { backoff, DirWatch, type Listener, RETRY_SCANS, type Watches } from './dir-watch.ts'
+import type { TrackedDir } from './tracked.ts'
 
 /** Checking every entry of a smaller state costs no more than watching it. */
 export const WATCHED_ENTRIES_MIN = 16

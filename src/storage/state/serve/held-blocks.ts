@@ -5,8 +5,8 @@
 
 import fs from 'node:fs'
 import path from 'node:path'
-import type { Hash } from '../../../base/model/index.js'
-import { measureDisk } from '../../../base/system/disk-room.js'
+import type { Hash } from '../../../base/model/index.ts'
+import { measureDisk } from '../../../base/system/disk-room.ts'
 
 /** Slots consist of whole pages, so that freed slots fit other blocks. */
 const PAGE_BYTES = 4096

@@ -3,9 +3,9 @@
  * decides which roots are held for that purpose: a lease that each request renews, with bounds against abuse.
  */
 
-import type { Hash } from '../../../base/model/index.js'
-import { BoundedMap } from '../../../base/util/collections/index.js'
-import type { DirNode } from '../tree/tree.js'
+import type { Hash } from '../../../base/model/index.ts'
+import { BoundedMap } from '../../../base/util/collections/index.ts'
+import type { DirNode } from '../tree/tree.ts'
 
 /** A peer that copies a state from this node. */
 export interface Copier {

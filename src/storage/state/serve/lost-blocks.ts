@@ -3,9 +3,9 @@
  * roots.
  */
 
-import type { Hash } from '../../../base/model/index.js'
-import type { Change } from '../tree/changes.js'
-import { blockCount, blockHash, type DirNode, type FileNode, findNode, hasBlock, type TreeNode } from '../tree/tree.js'
+import type { Hash } from '../../../base/model/index.ts'
+import type { Change } from '../tree/changes.ts'
+import { blockCount, blockHash, type DirNode, type FileNode, findNode, hasBlock, type TreeNode } from '../tree/tree.ts'
 
 /** Block `index` of the file `node` at the path `file`. */
 export interface LostBlock {

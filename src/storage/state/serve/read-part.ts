@@ -1,9 +1,9 @@
 /** Reads a byte range of a snapshot file. The file may be changing, so the caller verifies the bytes by their hash. */
 
 import fs from 'node:fs'
-import { readAt } from '../../../base/util/file-io.js'
-import { isNotAFile } from '../disk/errors.js'
-import { OPEN_READ } from '../disk/files.js'
+import { readAt } from '../../../base/util/file-io.ts'
+import { isNotAFile } from '../disk/errors.ts'
+import { OPEN_READ } from '../disk/files.ts'
 
 /** Reads up to this size are faster without the thread pool. */
 const SMALL_BYTES = 16 * 1024

@@ -9,13 +9,13 @@
 
 import fs from 'node:fs'
 import path from 'node:path'
-import type { Hash } from '../../../base/model/index.js'
-import { Pacer } from '../../../base/util/pacer.js'
-import { BLOCK_BYTES } from '../disk/limits.js'
-import type { Snapshot } from '../snapshot/snapshot.js'
-import { BlockSource } from '../snapshot/source.js'
-import type { Change } from '../tree/changes.js'
-import { type ChunkWant, chunkOfNode, isChunk, ROOT_LEVEL } from '../tree/chunks.js'
+import type { Hash } from '../../../base/model/index.ts'
+import { Pacer } from '../../../base/util/pacer.ts'
+import { BLOCK_BYTES } from '../disk/limits.ts'
+import type { Snapshot } from '../snapshot/snapshot.ts'
+import { BlockSource } from '../snapshot/source.ts'
+import type { Change } from '../tree/changes.ts'
+import { type ChunkWant, chunkOfNode, isChunk, ROOT_LEVEL } from '../tree/chunks.ts'
 import {
   blockCount,
   blockHash,
@@ -24,12 +24,12 @@ import {
   type FileNode,
   findNode,
   hasBlock
-} from '../tree/tree.js'
-import { HeldBlocks } from './held-blocks.js'
-import { type Copier, HeldRoots } from './held-roots.js'
-import { lostBlocks } from './lost-blocks.js'
-import { PinnedState } from './pinned-state.js'
-import { readPart } from './read-part.js'
+} from '../tree/tree.ts'
+import { HeldBlocks } from './held-blocks.ts'
+import { type Copier, HeldRoots } from './held-roots.ts'
+import { lostBlocks } from './lost-blocks.ts'
+import { PinnedState } from './pinned-state.ts'
+import { readPart } from './read-part.ts'
 
 /** The most blocks in a single read. */
 const RUN_BLOCKS_MAX = 64

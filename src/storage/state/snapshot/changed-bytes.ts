@@ -4,17 +4,17 @@
  * and only the differing runs are recorded. Where the node has made the writes itself, it knows those runs already.
  */
 
-import type { Part } from '../../../base/system/file-writes.js'
-import { findDifferingRanges } from '../../../base/util/differing-ranges.js'
-import { Pacer } from '../../../base/util/pacer.js'
-import { toStateError } from '../disk/errors.js'
-import { BLOCK_BYTES } from '../disk/limits.js'
-import type { KnownChange } from '../scan/own-writes.js'
-import { type BlockReader, type Change, type FileChange, type Operation, operationsOf } from '../tree/changes.js'
-import { sameNode } from '../tree/tree.js'
-import type { SnapshotJournal } from './journal.js'
-import { weightOf } from './overlay.js'
-import { GROUPS_WEIGHT_MAX, type Group } from './recent-groups.js'
+import type { Part } from '../../../base/system/file-writes.ts'
+import { findDifferingRanges } from '../../../base/util/differing-ranges.ts'
+import { Pacer } from '../../../base/util/pacer.ts'
+import { toStateError } from '../disk/errors.ts'
+import { BLOCK_BYTES } from '../disk/limits.ts'
+import type { KnownChange } from '../scan/own-writes.ts'
+import { type BlockReader, type Change, type FileChange, type Operation, operationsOf } from '../tree/changes.ts'
+import { sameNode } from '../tree/tree.ts'
+import type { SnapshotJournal } from './journal.ts'
+import { weightOf } from './overlay.ts'
+import { GROUPS_WEIGHT_MAX, type Group } from './recent-groups.ts'
 
 type Parts = readonly Part[]
 type Block = Extract<Operation, { kind: 'block' }>

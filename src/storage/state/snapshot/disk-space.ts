@@ -5,12 +5,12 @@
 
 import fs from 'node:fs'
 import path from 'node:path'
-import { type DiskRoom, measureDisk, measureSizedDisk } from '../../../base/system/disk-room.js'
-import { causesOf, isOverQuota } from '../../../base/util/thrown.js'
-import { changedBytes, largeChanges, planChanges } from '../tree/changes.js'
-import { measureNode } from '../tree/measure.js'
-import { type DirNode, findNode } from '../tree/tree.js'
-import { isFinalUpload } from '../tree/uploads.js'
+import { type DiskRoom, measureDisk, measureSizedDisk } from '../../../base/system/disk-room.ts'
+import { causesOf, isOverQuota } from '../../../base/util/thrown.ts'
+import { changedBytes, largeChanges, planChanges } from '../tree/changes.ts'
+import { measureNode } from '../tree/measure.ts'
+import { type DirNode, findNode } from '../tree/tree.ts'
+import { isFinalUpload } from '../tree/uploads.ts'
 
 const MIB = 1024 * 1024
 /** A commit leaves this much space free for the node, or `RESERVE_PART` of a small disk. */

@@ -8,12 +8,12 @@
 
 import { randomBytes } from 'node:crypto'
 import fs from 'node:fs'
-import { blake3, CHECKSUM_BYTES, checksumOf } from '../../../base/crypto/index.js'
-import type { Hash } from '../../../base/model/index.js'
-import { readAtSync } from '../../../base/util/file-io.js'
-import { Pacer } from '../../../base/util/pacer.js'
-import { BLOCK_BYTES, LINK_BYTES_MAX, PATH_BYTES_MAX } from '../disk/limits.js'
-import type { Operation } from '../tree/changes.js'
+import { blake3, CHECKSUM_BYTES, checksumOf } from '../../../base/crypto/index.ts'
+import type { Hash } from '../../../base/model/index.ts'
+import { readAtSync } from '../../../base/util/file-io.ts'
+import { Pacer } from '../../../base/util/pacer.ts'
+import { BLOCK_BYTES, LINK_BYTES_MAX, PATH_BYTES_MAX } from '../disk/limits.ts'
+import type { Operation } from '../tree/changes.ts'
 
 const MAGIC = Buffer.from('hp-p2p state journal 1\n')
 const SALT_BYTES = 16

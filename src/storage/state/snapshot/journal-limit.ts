@@ -1,4 +1,4 @@
-import { isJournalTooLarge } from './disk-space.js'
+import { isJournalTooLarge } from './disk-space.ts'
 
 /** A larger journal is checkpointed and emptied. */
 const JOURNAL_BYTES_MAX = 64 * 1024 * 1024

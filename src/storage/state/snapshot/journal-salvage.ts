@@ -12,13 +12,13 @@
  */
 import fs from 'node:fs'
 import path from 'node:path'
-import type { Hash } from '../../../base/model/index.js'
-import { syncDir } from '../../../base/util/durable-file.js'
-import { readAtSync } from '../../../base/util/file-io.js'
-import type { SetAside } from '../../../base/util/set-aside.js'
-import { isUnreadable } from '../disk/errors.js'
-import { rootOf } from '../tree/tree.js'
-import { SnapshotJournal } from './journal.js'
+import type { Hash } from '../../../base/model/index.ts'
+import { syncDir } from '../../../base/util/durable-file.ts'
+import { readAtSync } from '../../../base/util/file-io.ts'
+import type { SetAside } from '../../../base/util/set-aside.ts'
+import { isUnreadable } from '../disk/errors.ts'
+import { rootOf } from '../tree/tree.ts'
+import { SnapshotJournal } from './journal.ts'
 import {
   encodeHead,
   FRAME_BYTES_MAX,
@@ -29,8 +29,8 @@ import {
   SUM_BYTES,
   splitHeader,
   sumOfFrame
-} from './journal-frames.js'
-import type { SnapshotFiles } from './snapshot-files.js'
+} from './journal-frames.ts'
+import type { SnapshotFiles } from './snapshot-files.ts'
 
 const PAGE_BYTES = 4096
 const WINDOW_BYTES = 1024 * 1024

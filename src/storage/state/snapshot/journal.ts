@@ -13,14 +13,14 @@
 
 import fs from 'node:fs'
 import { promisify } from 'node:util'
-import type { Hash } from '../../../base/model/index.js'
-import { type FileLoss, WatchedFile } from '../../../base/system/watched-file.js'
-import { replaceFile } from '../../../base/util/durable-file.js'
-import { readAtSync, writeAt } from '../../../base/util/file-io.js'
-import { errorCodeOf } from '../../../base/util/thrown.js'
-import { isUnreadable, toStateError } from '../disk/errors.js'
-import { BLOCK_BYTES } from '../disk/limits.js'
-import type { Operation } from '../tree/changes.js'
+import type { Hash } from '../../../base/model/index.ts'
+import { type FileLoss, WatchedFile } from '../../../base/system/watched-file.ts'
+import { replaceFile } from '../../../base/util/durable-file.ts'
+import { readAtSync, writeAt } from '../../../base/util/file-io.ts'
+import { errorCodeOf } from '../../../base/util/thrown.ts'
+import { isUnreadable, toStateError } from '../disk/errors.ts'
+import { BLOCK_BYTES } from '../disk/limits.ts'
+import type { Operation } from '../tree/changes.ts'
 import {
   createHeader,
   type Entry,
@@ -37,7 +37,7 @@ import {
   SUM_BYTES,
   stepsOf,
   sumOfFrame
-} from './journal-frames.js'
+} from './journal-frames.ts'
 
 const fdatasync = promisify(fs.fdatasync)
 

@@ -7,14 +7,14 @@
 import { randomUUID } from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
-import { Pacer } from '../../../base/util/pacer.js'
-import { copyFile } from '../disk/copy-file.js'
-import { isNotAFile, StateError, toStateError } from '../disk/errors.js'
-import { syncPath, syncPaths } from '../disk/files.js'
-import { hashFile } from '../scan/hash-file.js'
-import { findTracked, hasSameStat, type TrackedDir, type TrackedFile } from '../scan/tracked.js'
-import { type Change, largeChanges } from '../tree/changes.js'
-import { sameNode } from '../tree/tree.js'
+import { Pacer } from '../../../base/util/pacer.ts'
+import { copyFile } from '../disk/copy-file.ts'
+import { isNotAFile, StateError, toStateError } from '../disk/errors.ts'
+import { syncPath, syncPaths } from '../disk/files.ts'
+import { hashFile } from '../scan/hash-file.ts'
+import { findTracked, hasSameStat, type TrackedDir, type TrackedFile } from '../scan/tracked.ts'
+import { type Change, largeChanges } from '../tree/changes.ts'
+import { sameNode } from '../tree/tree.ts'
 
 /** Makes durable copies of large changed files, which bypass the journal. Returns the name of each copy by path. */
 export async function stageLargeFiles(

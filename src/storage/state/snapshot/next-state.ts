@@ -5,13 +5,13 @@
 
 import fs from 'node:fs'
 import path from 'node:path'
-import type { KnownChange } from '../scan/own-writes.js'
-import type { TrackedDir } from '../scan/tracked.js'
-import type { BlockReader, Change } from '../tree/changes.js'
-import type { DirNode } from '../tree/tree.js'
-import { type Content, findOwnParts } from './changed-bytes.js'
-import { changedSinceScan, stageLargeFiles } from './large-files.js'
-import type { BlockSource } from './source.js'
+import type { KnownChange } from '../scan/own-writes.ts'
+import type { TrackedDir } from '../scan/tracked.ts'
+import type { BlockReader, Change } from '../tree/changes.ts'
+import type { DirNode } from '../tree/tree.ts'
+import { type Content, findOwnParts } from './changed-bytes.ts'
+import { changedSinceScan, stageLargeFiles } from './large-files.ts'
+import type { BlockSource } from './source.ts'
 
 /** How a state that was copied becomes the snapshot. */
 export interface InstallPlan {

@@ -4,8 +4,8 @@
  * only once.
  */
 
-import { BLOCK_BYTES } from '../disk/limits.js'
-import type { Change, Operation } from '../tree/changes.js'
+import { BLOCK_BYTES } from '../disk/limits.ts'
+import type { Change, Operation } from '../tree/changes.ts'
 
 /** What an operation costs beside its data, in memory and as a system call. */
 const OPERATION_BYTES = 512

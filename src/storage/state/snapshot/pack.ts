@@ -1,9 +1,9 @@
 import fs from 'node:fs'
-import type { Hash } from '../../../base/model/index.js'
-import { readAt, writeAt } from '../../../base/util/file-io.js'
-import { Pacer } from '../../../base/util/pacer.js'
-import { BLOCK_BYTES } from '../disk/limits.js'
-import { type ChunkWant, isChunk } from '../tree/chunks.js'
+import type { Hash } from '../../../base/model/index.ts'
+import { readAt, writeAt } from '../../../base/util/file-io.ts'
+import { Pacer } from '../../../base/util/pacer.ts'
+import { BLOCK_BYTES } from '../disk/limits.ts'
+import { type ChunkWant, isChunk } from '../tree/chunks.ts'
 
 /** A record begins with the chunk's hash and length. */
 const HEAD_BYTES = 32 + 4

@@ -6,11 +6,11 @@
  */
 
 import fs, { type BigIntStats } from 'node:fs'
-import type { WrittenFile } from '../../../base/system/file-writes.js'
-import { isNotAFile } from '../disk/errors.js'
-import { BLOCK_BYTES } from '../disk/limits.js'
-import { countBytes, findTracked, type TrackedDir } from '../scan/tracked.js'
-import { LARGE_FILE_BYTES, type Operation } from '../tree/changes.js'
+import type { WrittenFile } from '../../../base/system/file-writes.ts'
+import { isNotAFile } from '../disk/errors.ts'
+import { BLOCK_BYTES } from '../disk/limits.ts'
+import { countBytes, findTracked, type TrackedDir } from '../scan/tracked.ts'
+import { LARGE_FILE_BYTES, type Operation } from '../tree/changes.ts'
 
 interface Patch {
   before: BigIntStats

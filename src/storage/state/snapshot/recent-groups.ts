@@ -3,9 +3,9 @@
  * ledgers behind can apply the same small writes instead of copying whole blocks.
  */
 
-import type { Hash } from '../../../base/model/index.js'
-import type { Operation } from '../tree/changes.js'
-import { Overlay } from './overlay.js'
+import type { Hash } from '../../../base/model/index.ts'
+import type { Operation } from '../tree/changes.ts'
+import { Overlay } from './overlay.ts'
 
 /** The most that stays in memory, by `weightOf`. That holds for a single group too. */
 export const GROUPS_WEIGHT_MAX = 16 * 1024 * 1024

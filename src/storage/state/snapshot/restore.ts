@@ -6,12 +6,12 @@
 import { randomUUID } from 'node:crypto'
 import fs, { type BigIntStats } from 'node:fs'
 import path from 'node:path'
-import { copyFile } from '../disk/copy-file.js'
-import { StateError } from '../disk/errors.js'
-import { type BlockReader, type Change, isLargePatch, operationsOf, stagedFile } from '../tree/changes.js'
-import type { Snapshot } from './snapshot.js'
-import { BlockSource } from './source.js'
-import { TreeWriter } from './writer.js'
+import { copyFile } from '../disk/copy-file.ts'
+import { StateError } from '../disk/errors.ts'
+import { type BlockReader, type Change, isLargePatch, operationsOf, stagedFile } from '../tree/changes.ts'
+import type { Snapshot } from './snapshot.ts'
+import { BlockSource } from './source.ts'
+import { TreeWriter } from './writer.ts'
 
 /** Files that are restored at the same time. */
 const RESTORE_PARALLEL = 3

@@ -1,10 +1,10 @@
 import fs from 'node:fs'
-import { blake3Hex } from '../../../base/crypto/index.js'
-import { readAt, readAtSync } from '../../../base/util/file-io.js'
-import { isNotAFile, isUnreadable } from '../disk/errors.js'
-import { OPEN_READ } from '../disk/files.js'
-import { BLOCK_BYTES } from '../disk/limits.js'
-import { blockHash, blockLength, type FileNode } from '../tree/tree.js'
+import { blake3Hex } from '../../../base/crypto/index.ts'
+import { readAt, readAtSync } from '../../../base/util/file-io.ts'
+import { isNotAFile, isUnreadable } from '../disk/errors.ts'
+import { OPEN_READ } from '../disk/files.ts'
+import { BLOCK_BYTES } from '../disk/limits.ts'
+import { blockHash, blockLength, type FileNode } from '../tree/tree.ts'
 
 const AHEAD_BYTES = 16 * BLOCK_BYTES
 /** Scattered changes often lie in a few neighbouring blocks. */

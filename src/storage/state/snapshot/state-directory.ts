@@ -12,20 +12,20 @@
 
 import fs from 'node:fs'
 import type { Logger } from 'pino'
-import type { Hash } from '../../../base/model/index.js'
-import type { WrittenFile } from '../../../base/system/file-writes.js'
-import { LOG_EVENT } from '../../../base/util/log-events.js'
-import { SetAside } from '../../../base/util/set-aside.js'
-import { findClockRewind, type Moment, readClocks } from '../disk/clocks.js'
-import { isInterference, isUnreadable, StateError } from '../disk/errors.js'
-import { NO_LIMITS, type StateLimits } from '../disk/limits.js'
-import { hasEntryAfter, type WriteLease } from '../disk/write-lease.js'
-import { adoptTree } from '../scan/adopt.js'
-import type { IndexCache } from '../scan/index-cache.js'
-import type { ScanIndex } from '../scan/index-file.js'
-import { noteRestored, OwnWrites } from '../scan/own-writes.js'
-import { PageHashes } from '../scan/page-hashes.js'
-import { Scanner, type ScanOptions, type ScanStats } from '../scan/scanner.js'
+import type { Hash } from '../../../base/model/index.ts'
+import type { WrittenFile } from '../../../base/system/file-writes.ts'
+import { LOG_EVENT } from '../../../base/util/log-events.ts'
+import { SetAside } from '../../../base/util/set-aside.ts'
+import { findClockRewind, type Moment, readClocks } from '../disk/clocks.ts'
+import { isInterference, isUnreadable, StateError } from '../disk/errors.ts'
+import { NO_LIMITS, type StateLimits } from '../disk/limits.ts'
+import { hasEntryAfter, type WriteLease } from '../disk/write-lease.ts'
+import { adoptTree } from '../scan/adopt.ts'
+import type { IndexCache } from '../scan/index-cache.ts'
+import type { ScanIndex } from '../scan/index-file.ts'
+import { noteRestored, OwnWrites } from '../scan/own-writes.ts'
+import { PageHashes } from '../scan/page-hashes.ts'
+import { Scanner, type ScanOptions, type ScanStats } from '../scan/scanner.ts'
 import {
   distrust,
   findTracked,
@@ -34,17 +34,17 @@ import {
   isTrusted,
   type TrackedDir,
   visitWritten
-} from '../scan/tracked.js'
-import type { Watcher } from '../scan/watcher.js'
-import { planChanges } from '../tree/changes.js'
-import { type DirNode, rootOf, sameNode } from '../tree/tree.js'
-import type { Scanned } from './next-state.js'
-import type { OutsideChanges } from './outside-changes.js'
-import { cutGrownFiles, restoreChanges, restorePreserved } from './restore.js'
-import type { Snapshot } from './snapshot.js'
-import { BlockSource } from './source.js'
-import { duplicatesDir } from './staging.js'
-import { UnreadableFiles } from './unreadable-files.js'
+} from '../scan/tracked.ts'
+import type { Watcher } from '../scan/watcher.ts'
+import { planChanges } from '../tree/changes.ts'
+import { type DirNode, rootOf, sameNode } from '../tree/tree.ts'
+import type { Scanned } from './next-state.ts'
+import type { OutsideChanges } from './outside-changes.ts'
+import { cutGrownFiles, restoreChanges, restorePreserved } from './restore.ts'
+import type { Snapshot } from './snapshot.ts'
+import { BlockSource } from './source.ts'
+import { duplicatesDir } from './staging.ts'
+import { UnreadableFiles } from './unreadable-files.ts'
 
 export interface ScanResult extends ScanStats {
   root: Hash

@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
-import type { SetAside } from '../../../base/util/set-aside.js'
-import type { Operation } from '../tree/changes.js'
+import type { SetAside } from '../../../base/util/set-aside.ts'
+import type { Operation } from '../tree/changes.ts'
 
 /** True if the operation removes or replaces whatever is at its path. */
 export function replacesEntry(operation: Operation): operation is Exclude<Operation, { kind: 'block' }> {

@@ -6,11 +6,11 @@
  * newest scan. Nothing may write to the directory during a slice.
  */
 import fs from 'node:fs'
-import { Pacer } from '../../../base/util/pacer.js'
-import { isNotAFile } from '../disk/errors.js'
-import { findTracked, hasSameSnapshotStat, hasSameStat, type TrackedDir, type TrackedFile } from '../scan/tracked.js'
-import { blockCount, type DirNode } from '../tree/tree.js'
-import { BlockSource } from './source.js'
+import { Pacer } from '../../../base/util/pacer.ts'
+import { isNotAFile } from '../disk/errors.ts'
+import { findTracked, hasSameSnapshotStat, hasSameStat, type TrackedDir, type TrackedFile } from '../scan/tracked.ts'
+import { blockCount, type DirNode } from '../tree/tree.ts'
+import { BlockSource } from './source.ts'
 
 /** The two copies of the state: the directory that the contract works in, and the snapshot. */
 export type StateCopy = 'state' | 'snapshot'

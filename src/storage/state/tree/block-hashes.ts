@@ -4,9 +4,9 @@
  * that changing one block of a huge file copies and rehashes very little.
  */
 
-import { blake3Hex } from '../../../base/crypto/index.js'
-import type { Hash } from '../../../base/model/index.js'
-import { LIST_FANOUT } from '../disk/limits.js'
+import { blake3Hex } from '../../../base/crypto/index.ts'
+import type { Hash } from '../../../base/model/index.ts'
+import { LIST_FANOUT } from '../disk/limits.ts'
 
 export const HASH_BYTES = 32
 /** A list is kept in pieces of this many hashes. Copying whole lists in each ledger would keep the garbage collector busy. */

@@ -4,10 +4,10 @@
  * stores and `TreeWriter` applies.
  */
 
-import { blake3Hex } from '../../../base/crypto/index.js'
-import { Pacer } from '../../../base/util/pacer.js'
-import { BLOCK_BYTES } from '../disk/limits.js'
-import { blockCount, blockHash, blockLength, type DirNode, EMPTY_DIR, type FileNode, sameNode } from './tree.js'
+import { blake3Hex } from '../../../base/crypto/index.ts'
+import { Pacer } from '../../../base/util/pacer.ts'
+import { BLOCK_BYTES } from '../disk/limits.ts'
+import { blockCount, blockHash, blockLength, type DirNode, EMPTY_DIR, type FileNode, sameNode } from './tree.ts'
 
 /** One step from one tree to another. Steps are idempotent, so a journal can replay them. */
 export type Change =

@@ -3,12 +3,12 @@
  * file or directory listing (protocols/state.md). This file names, sizes and verifies chunks.
  */
 
-import { blake3Hex } from '../../../base/crypto/index.js'
-import type { Hash } from '../../../base/model/index.js'
-import { LIST_FANOUT } from '../disk/limits.js'
-import { hashList } from './block-hashes.js'
-import { listingBlock } from './directory.js'
-import { blockCount, blockLength, decodeRootChunk, listDepth, ROOT_CHUNK_BYTES, type TreeNode } from './tree.js'
+import { blake3Hex } from '../../../base/crypto/index.ts'
+import type { Hash } from '../../../base/model/index.ts'
+import { LIST_FANOUT } from '../disk/limits.ts'
+import { hashList } from './block-hashes.ts'
+import { listingBlock } from './directory.ts'
+import { blockCount, blockLength, decodeRootChunk, listDepth, ROOT_CHUNK_BYTES, type TreeNode } from './tree.ts'
 
 /** The level of the root's own chunk, which holds the size and the content hash of the top listing. */
 export const ROOT_LEVEL = 255

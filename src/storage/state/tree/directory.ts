@@ -4,12 +4,12 @@
  * hashes only the changed blocks of the listing.
  */
 
-import { blake3Hex } from '../../../base/crypto/index.js'
-import { Pacer } from '../../../base/util/pacer.js'
-import { BLOCK_BYTES } from '../disk/limits.js'
-import type { HashRun } from './block-hashes.js'
-import { entriesOf, findLast, type NameMap, type Page, type Update } from './name-map.js'
-import { blockCount, blockLength, type DirNode, EMPTY_DIR, encodeListing, keepBlocks, type TreeNode } from './tree.js'
+import { blake3Hex } from '../../../base/crypto/index.ts'
+import { Pacer } from '../../../base/util/pacer.ts'
+import { BLOCK_BYTES } from '../disk/limits.ts'
+import type { HashRun } from './block-hashes.ts'
+import { entriesOf, findLast, type NameMap, type Page, type Update } from './name-map.ts'
+import { blockCount, blockLength, type DirNode, EMPTY_DIR, encodeListing, keepBlocks, type TreeNode } from './tree.ts'
 
 /** An encoded page and its offset in the listing. */
 interface Part {

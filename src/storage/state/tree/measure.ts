@@ -1,5 +1,5 @@
-import type { Page } from './name-map.js'
-import type { DirNode, TreeNode } from './tree.js'
+import type { Page } from './name-map.ts'
+import type { DirNode, TreeNode } from './tree.ts'
 
 interface TreeSize {
   /** Files and symlinks. */

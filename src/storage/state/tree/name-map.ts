@@ -3,7 +3,7 @@
  * array of immutable pages of up to 128 entries, like the leaves of a copy-on-write B-tree.
  */
 
-import type { Pacer } from '../../../base/util/pacer.js'
+import type { Pacer } from '../../../base/util/pacer.ts'
 
 /** A run of adjacent entries. A page is never empty and never changes. */
 export interface Page<V> {

@@ -6,13 +6,13 @@
  * Nodes are immutable, so successive states share their unchanged subtrees, and comparisons can skip those.
  */
 
-import { taggedHash, toHex } from '../../../base/crypto/index.js'
-import type { Hash } from '../../../base/model/index.js'
-import { orElse } from '../../../base/util/thrown.js'
-import { StateError } from '../disk/errors.js'
-import { BLOCK_BYTES, LINK_BYTES_MAX, LIST_FANOUT, NAME_BYTES_MAX } from '../disk/limits.js'
-import { BlockHashes, HASH_BYTES } from './block-hashes.js'
-import { NameMap } from './name-map.js'
+import { taggedHash, toHex } from '../../../base/crypto/index.ts'
+import type { Hash } from '../../../base/model/index.ts'
+import { orElse } from '../../../base/util/thrown.ts'
+import { StateError } from '../disk/errors.ts'
+import { BLOCK_BYTES, LINK_BYTES_MAX, LIST_FANOUT, NAME_BYTES_MAX } from '../disk/limits.ts'
+import { BlockHashes, HASH_BYTES } from './block-hashes.ts'
+import { NameMap } from './name-map.ts'
 
 /** A regular file. */
 export interface FileNode {

@@ -1,6 +1,6 @@
 /** Recognises the files in which the contract libraries store uploads (protocols/files.md). */
 
-import { type DirNode, type FileNode, findNode } from './tree.js'
+import { type DirNode, type FileNode, findNode } from './tree.ts'
 
 export const UPLOADS_DIR = 'hp-files'
 const UPLOAD_PATH = /^(hp-files\/[0-9a-f]{2}\/[0-9a-f]{32})\.(?:json|\d+)$/

@@ -7,26 +7,26 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Logger } from 'pino'
-import { type ConfirmQuery, ConfirmReply } from '../../../base/codec/pb/confirm.js'
-import { type Signer, taggedHash } from '../../../base/crypto/index.js'
+import { type ConfirmQuery, ConfirmReply } from '../../../base/codec/pb/confirm.ts'
+import { type Signer, taggedHash } from '../../../base/crypto/index.ts'
 import {
   ANSWER_DOMAIN,
   type ConfirmRefusal,
   statementBytes,
   toConfirmRefusal
-} from '../../../base/model/confirmation.js'
-import type { Hash, PublicKey } from '../../../base/model/index.js'
-import { Counts } from '../../../base/util/collections/index.js'
-import { restAfter } from '../../../base/util/pause.js'
-import type { AgreedChain } from '../../../engine/api/engine.js'
-import type { EngineStatus } from '../../../engine/api/status.js'
-import { JobLine } from '../../events/job-line.js'
-import type { Events } from '../../events/service/events.js'
-import type { ContractReads } from '../../reads/service/contract-reads.js'
-import { ReadError } from '../../reads/types.js'
-import { type Answer, type Asker, EventRanges } from '../event-ranges.js'
-import { CONFIRM_LIMITS } from '../limits.js'
-import { openQuestion, type ReadQuestion } from '../question.js'
+} from '../../../base/model/confirmation.ts'
+import type { Hash, PublicKey } from '../../../base/model/index.ts'
+import { Counts } from '../../../base/util/collections/index.ts'
+import { restAfter } from '../../../base/util/pause.ts'
+import type { AgreedChain } from '../../../engine/api/engine.ts'
+import type { EngineStatus } from '../../../engine/api/status.ts'
+import { JobLine } from '../../events/job-line.ts'
+import type { Events } from '../../events/service/events.ts'
+import type { ContractReads } from '../../reads/service/contract-reads.ts'
+import { ReadError } from '../../reads/types.ts'
+import { type Answer, type Asker, EventRanges } from '../event-ranges.ts'
+import { CONFIRM_LIMITS } from '../limits.ts'
+import { openQuestion, type ReadQuestion } from '../question.ts'
 
 const OBSERVERS = 'observers'
 const LINE_END = Uint8Array.of(0x0a)

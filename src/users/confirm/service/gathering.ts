@@ -15,13 +15,13 @@
  * - The votes of all rounds count (tally.ts).
  * - No round waits long for one validator's signature, and no single validator chooses the next target.
  */
-import type { ConfirmQuery, ConfirmReply } from '../../../base/codec/pb/confirm.js'
-import { type ConfirmRefusal, toConfirmRefusal } from '../../../base/model/confirmation.js'
-import type { PublicKey } from '../../../base/model/index.js'
-import { Changes } from '../../../base/util/collections/changes.js'
-import { CONFIRM_LIMITS } from '../limits.js'
-import { CHANNEL_LOST } from './peer-channels.js'
-import { type Agreement, ANY, FLAWLESS, Tally, type TallyOptions, WITHOUT_GAP } from './tally.js'
+import type { ConfirmQuery, ConfirmReply } from '../../../base/codec/pb/confirm.ts'
+import { type ConfirmRefusal, toConfirmRefusal } from '../../../base/model/confirmation.ts'
+import type { PublicKey } from '../../../base/model/index.ts'
+import { Changes } from '../../../base/util/collections/changes.ts'
+import { CONFIRM_LIMITS } from '../limits.ts'
+import { CHANNEL_LOST } from './peer-channels.ts'
+import { type Agreement, ANY, FLAWLESS, Tally, type TallyOptions, WITHOUT_GAP } from './tally.ts'
 
 /** The least time that a round gives to slower validators, and that they wait for a target. */
 const SLACK_MS = 50

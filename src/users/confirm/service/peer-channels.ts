@@ -6,14 +6,14 @@
  * streamed answer holds batches of whatever the other has to say. Both streams end together, at the latest when idle.
  */
 
-import { ConfirmBatch, type ConfirmQuery, type ConfirmReply } from '../../../base/codec/pb/confirm.js'
-import type { PublicKey } from '../../../base/model/index.js'
-import { Changes } from '../../../base/util/collections/changes.js'
-import { FairQueue } from '../../../base/util/collections/fair-queue.js'
-import type { AgreedChain } from '../../../engine/api/engine.js'
-import { type Network, RequestError } from '../../../network/index.js'
-import { CONFIRM_LIMITS } from '../limits.js'
-import { type AnswerSigner, refusalOf } from './answer-signer.js'
+import { ConfirmBatch, type ConfirmQuery, type ConfirmReply } from '../../../base/codec/pb/confirm.ts'
+import type { PublicKey } from '../../../base/model/index.ts'
+import { Changes } from '../../../base/util/collections/changes.ts'
+import { FairQueue } from '../../../base/util/collections/fair-queue.ts'
+import type { AgreedChain } from '../../../engine/api/engine.ts'
+import { type Network, RequestError } from '../../../network/index.ts'
+import { CONFIRM_LIMITS } from '../limits.ts'
+import { type AnswerSigner, refusalOf } from './answer-signer.ts'
 
 const SERVICE = 'confirm'
 /** A request's only byte. Only `OPENS` causes a request in return, so two peers cannot prompt each other for ever. */

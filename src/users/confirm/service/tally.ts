@@ -3,11 +3,11 @@
  *
  * Invariant: each signature is verified before it counts, so a dishonest validator cannot spoil the proof.
  */
-import { parseCursor } from '../../../base/codec/events/cursor.js'
-import type { ConfirmReply } from '../../../base/codec/pb/confirm.js'
-import { taggedHash, toHex, verifySignature } from '../../../base/crypto/index.js'
-import { ANSWER_DOMAIN, type ConfirmRefusal, type Statement, statementBytes } from '../../../base/model/confirmation.js'
-import type { Hash, PublicKey } from '../../../base/model/index.js'
+import { parseCursor } from '../../../base/codec/events/cursor.ts'
+import type { ConfirmReply } from '../../../base/codec/pb/confirm.ts'
+import { taggedHash, toHex, verifySignature } from '../../../base/crypto/index.ts'
+import { ANSWER_DOMAIN, type ConfirmRefusal, type Statement, statementBytes } from '../../../base/model/confirmation.ts'
+import type { Hash, PublicKey } from '../../../base/model/index.ts'
 
 export interface TallyOptions {
   subject: Pick<Statement, 'network' | 'config' | 'question'>

@@ -5,14 +5,14 @@
  */
 
 import type { Logger } from 'pino'
-import { EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.js'
-import type { AgreedResult, Hash, UserOutput } from '../../../base/model/index.js'
-import { EVENTS_KEY } from '../../../base/model/reserved-keys.js'
-import { messageOf } from '../../../base/util/thrown.js'
-import type { Engine } from '../../../engine/api/engine.js'
-import type { EngineStatus } from '../../../engine/api/status.js'
-import { orNull, RUN, type SharedLedgers } from '../../../storage/ledger/index.js'
-import type { EventArchive, EventFilter, EventRun } from '../types.js'
+import { EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.ts'
+import type { AgreedResult, Hash, UserOutput } from '../../../base/model/index.ts'
+import { EVENTS_KEY } from '../../../base/model/reserved-keys.ts'
+import { messageOf } from '../../../base/util/thrown.ts'
+import type { Engine } from '../../../engine/api/engine.ts'
+import type { EngineStatus } from '../../../engine/api/status.ts'
+import { orNull, RUN, type SharedLedgers } from '../../../storage/ledger/index.ts'
+import type { EventArchive, EventFilter, EventRun } from '../types.ts'
 
 /** Subscribers can repeat a fault at will, and must not fill the log that way. */
 const FAULT_LOG_MS = 60_000

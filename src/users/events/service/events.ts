@@ -5,22 +5,22 @@
  * that if all validators have stated it, and the config allows early answers. See protocols/events.md.
  */
 
-import { EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.js'
-import type { Ledger } from '../../../base/model/index.js'
-import type { NodeConfig } from '../../../config/index.js'
-import type { Clock, Settlement } from '../../../engine/api/data.js'
-import type { AgreedChain, LedgerListener } from '../../../engine/api/engine.js'
-import type { EngineStatus } from '../../../engine/api/status.js'
-import { DEFAULT_USER_LIMITS } from '../../index.js'
-import type { ContractReads } from '../../reads/service/contract-reads.js'
-import type { CutOff } from '../../reads/types.js'
-import { ALL_TOPICS } from '../choice.js'
-import { EventLog } from '../event-log.js'
-import { EventHub } from '../hub.js'
-import type { EventService, Head } from '../types.js'
-import { agreedRootOf, eventsIn, StoredEvents, type StoredEventsOptions } from './archive.js'
-import { ListedTopics, type ListedTopicsOptions } from './listed-topics.js'
-import { readState } from './read-state.js'
+import { EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.ts'
+import type { Ledger } from '../../../base/model/index.ts'
+import type { NodeConfig } from '../../../config/index.ts'
+import type { Clock, Settlement } from '../../../engine/api/data.ts'
+import type { AgreedChain, LedgerListener } from '../../../engine/api/engine.ts'
+import type { EngineStatus } from '../../../engine/api/status.ts'
+import { DEFAULT_USER_LIMITS } from '../../index.ts'
+import type { ContractReads } from '../../reads/service/contract-reads.ts'
+import type { CutOff } from '../../reads/types.ts'
+import { ALL_TOPICS } from '../choice.ts'
+import { EventLog } from '../event-log.ts'
+import { EventHub } from '../hub.ts'
+import type { EventService, Head } from '../types.ts'
+import { agreedRootOf, eventsIn, StoredEvents, type StoredEventsOptions } from './archive.ts'
+import { ListedTopics, type ListedTopicsOptions } from './listed-topics.ts'
+import { readState } from './read-state.ts'
 
 /** A node is behind if its newest result is older than two round times, the execution timeout and this margin. */
 const LAG_MS = 5000

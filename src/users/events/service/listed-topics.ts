@@ -6,12 +6,12 @@
  * program keeps private, or pass one that it publishes.
  */
 import type { Logger } from 'pino'
-import type { Hash } from '../../../base/model/index.js'
-import { messageOf } from '../../../base/util/thrown.js'
-import type { AgreedChain } from '../../../engine/api/engine.js'
-import type { Programs } from '../../../governance/deploy/programs.js'
-import { readPublicTopics } from '../../../governance/programs/public-events.js'
-import type { PublicTopics } from '../choice.js'
+import type { Hash } from '../../../base/model/index.ts'
+import { messageOf } from '../../../base/util/thrown.ts'
+import type { AgreedChain } from '../../../engine/api/engine.ts'
+import type { Programs } from '../../../governance/deploy/programs.ts'
+import { readPublicTopics } from '../../../governance/programs/public-events.ts'
+import type { PublicTopics } from '../choice.ts'
 
 const RETRY_MS = 1000
 

@@ -4,12 +4,12 @@
  */
 
 import { isUtf8 } from 'node:buffer'
-import { answerOfRead, toLine } from '../../../base/codec/frames.js'
-import type { PublicKey } from '../../../base/model/index.js'
-import { fitsJsonBounds, isJson } from '../../../base/util/json.js'
-import type { ReadError, Reads } from '../../index.js'
-import type { ReadOptions } from '../../reads/types.js'
-import type { ReadState, Refusal } from '../types.js'
+import { answerOfRead, toLine } from '../../../base/codec/frames.ts'
+import type { PublicKey } from '../../../base/model/index.ts'
+import { fitsJsonBounds, isJson } from '../../../base/util/json.ts'
+import type { ReadError, Reads } from '../../index.ts'
+import type { ReadOptions } from '../../reads/types.ts'
+import type { ReadState, Refusal } from '../types.ts'
 
 /** Within these bounds, the client library parses the message that carries the state. */
 const STATE_BOUNDS = { structure: 8 * 1024 * 1024, depth: 900 }

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino'
-import type { ConsensusConfig } from '../../../base/model/index.js'
-import type { SubmissionStatus } from '../types.js'
+import type { ConsensusConfig } from '../../../base/model/index.ts'
+import type { SubmissionStatus } from '../types.ts'
 
 /**
  * HotPocket's clients let an input expire after ten ledgers, and ledgers can close much faster here than in HotPocket.

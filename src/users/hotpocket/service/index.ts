@@ -1,4 +1,4 @@
-import type { PortParts, PreparedPort } from './port.js'
+import type { PortParts, PreparedPort } from './port.ts'
 
 /**
  * Prepares the port for HotPocket 0.6 clients, if `hpport` is set. The import is dynamic, so that other nodes load
@@ -6,5 +6,5 @@ import type { PortParts, PreparedPort } from './port.js'
  */
 export async function prepareHpPort(parts: PortParts): Promise<PreparedPort | undefined> {
   const { hpPort } = parts.config.users
-  return hpPort ? await (await import('./port.js')).preparePort(hpPort, parts) : undefined
+  return hpPort ? await (await import('./port.ts')).preparePort(hpPort, parts) : undefined
 }

@@ -3,10 +3,10 @@
  * results.
  */
 
-import { EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.js'
-import { blake3Hex } from '../../../base/crypto/index.js'
-import type { Hash, Ledger, LedgerInput } from '../../../base/model/index.js'
-import { hashBytes, type Message } from '../values.js'
+import { EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.ts'
+import { blake3Hex } from '../../../base/crypto/index.ts'
+import type { Hash, Ledger, LedgerInput } from '../../../base/model/index.ts'
+import { hashBytes, type Message } from '../values.ts'
 
 export const NO_HASH: Hash = '0'.repeat(64)
 

@@ -4,15 +4,15 @@
  * changes.
  */
 
-import type { Ledger } from '../../../base/model/index.js'
-import type { NodeConfig } from '../../../config/index.js'
-import type { AgreedChain, Engine, LedgerListener } from '../../../engine/api/engine.js'
-import type { Network } from '../../../network/index.js'
-import type { SharedLedgers } from '../../../storage/ledger/index.js'
-import type { Reads } from '../../index.js'
-import type { Audience } from '../audience.js'
-import { HP_VERSION, keyBytes, type Message } from '../values.js'
-import { ledgerFields, shownHash } from './ledger-fields.js'
+import type { Ledger } from '../../../base/model/index.ts'
+import type { NodeConfig } from '../../../config/index.ts'
+import type { AgreedChain, Engine, LedgerListener } from '../../../engine/api/engine.ts'
+import type { Network } from '../../../network/index.ts'
+import type { SharedLedgers } from '../../../storage/ledger/index.ts'
+import type { Reads } from '../../index.ts'
+import type { Audience } from '../audience.ts'
+import { HP_VERSION, keyBytes, type Message } from '../values.ts'
+import { ledgerFields, shownHash } from './ledger-fields.ts'
 
 const POLL_MS = 1000
 const PEERS_SHOWN = 100

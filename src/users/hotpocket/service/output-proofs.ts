@@ -8,16 +8,16 @@
  * Every node has these parts, because it signs for the users of other nodes too. No ledger or execution waits for them.
  */
 
-import type { Ledger, PublicKey } from '../../../base/model/index.js'
-import type { SettledOutputs } from '../../../engine/api/data.js'
-import type { LedgerListener } from '../../../engine/api/engine.js'
-import type { Lifecycle } from '../../../engine/lifecycle/lifecycle.js'
-import { orNull, type SharedLedgers } from '../../../storage/ledger/index.js'
-import { Audience } from '../audience.js'
-import { NO_HASH } from './ledger-fields.js'
-import { OutputQueue } from './output-queue.js'
-import { OutputSigner, type OutputSignerOptions } from './output-signer.js'
-import { SignatureExchange, type SignatureExchangeOptions } from './signature-exchange.js'
+import type { Ledger, PublicKey } from '../../../base/model/index.ts'
+import type { SettledOutputs } from '../../../engine/api/data.ts'
+import type { LedgerListener } from '../../../engine/api/engine.ts'
+import type { Lifecycle } from '../../../engine/lifecycle/lifecycle.ts'
+import { orNull, type SharedLedgers } from '../../../storage/ledger/index.ts'
+import { Audience } from '../audience.ts'
+import { NO_HASH } from './ledger-fields.ts'
+import { OutputQueue } from './output-queue.ts'
+import { OutputSigner, type OutputSignerOptions } from './output-signer.ts'
+import { SignatureExchange, type SignatureExchangeOptions } from './signature-exchange.ts'
 
 export type OutputProofsOptions = OutputSignerOptions &
   Pick<SignatureExchangeOptions, 'network' | 'chain' | 'signal' | 'log'> & {

@@ -7,15 +7,15 @@
  */
 
 import type { Logger } from 'pino'
-import { LIMITS, splitOutput } from '../../../base/codec/index.js'
-import { type Signer, verifySignature } from '../../../base/crypto/index.js'
-import type { Hash, PublicKey, UserOutput } from '../../../base/model/index.js'
-import type { AgreedChain } from '../../../engine/api/engine.js'
-import type { Audience } from '../audience.js'
-import { Content, hashBytes, keyBytes } from '../values.js'
-import type { OutputTree } from './output-tree.js'
-import type { SignatureExchange } from './signature-exchange.js'
-import { KEPT_LEDGERS } from './wire.js'
+import { LIMITS, splitOutput } from '../../../base/codec/index.ts'
+import { type Signer, verifySignature } from '../../../base/crypto/index.ts'
+import type { Hash, PublicKey, UserOutput } from '../../../base/model/index.ts'
+import type { AgreedChain } from '../../../engine/api/engine.ts'
+import type { Audience } from '../audience.ts'
+import { Content, hashBytes, keyBytes } from '../values.ts'
+import type { OutputTree } from './output-tree.ts'
+import type { SignatureExchange } from './signature-exchange.ts'
+import { KEPT_LEDGERS } from './wire.ts'
 
 /** Clients that check proofs want signatures from this share of the UNL. */
 const NEEDED_PERCENT = 80

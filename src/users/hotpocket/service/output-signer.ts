@@ -4,15 +4,15 @@
  * needs it.
  */
 
-import { EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.js'
-import type { Signer } from '../../../base/crypto/index.js'
-import { usersOutputsOf } from '../../../base/model/reserved-keys.js'
-import { BoundedMap, Changes } from '../../../base/util/collections/index.js'
-import type { SettledOutputs } from '../../../engine/api/data.js'
-import type { AgreedChain } from '../../../engine/api/engine.js'
-import { orNull, type SharedLedgers } from '../../../storage/ledger/index.js'
-import { OutputTree } from './output-tree.js'
-import { KEPT_LEDGERS, type SignatureSource } from './wire.js'
+import { EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.ts'
+import type { Signer } from '../../../base/crypto/index.ts'
+import { usersOutputsOf } from '../../../base/model/reserved-keys.ts'
+import { BoundedMap, Changes } from '../../../base/util/collections/index.ts'
+import type { SettledOutputs } from '../../../engine/api/data.ts'
+import type { AgreedChain } from '../../../engine/api/engine.ts'
+import { orNull, type SharedLedgers } from '../../../storage/ledger/index.ts'
+import { OutputTree } from './output-tree.ts'
+import { KEPT_LEDGERS, type SignatureSource } from './wire.ts'
 
 export interface OutputSignerOptions {
   signer: Signer

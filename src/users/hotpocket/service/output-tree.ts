@@ -4,10 +4,10 @@
  * so the tree's shape is fixed by them.
  */
 
-import { splitOutput } from '../../../base/codec/index.js'
-import { blake3, createHasher } from '../../../base/crypto/index.js'
-import type { ConsensusConfig, Hash, PublicKey, UserOutput } from '../../../base/model/index.js'
-import { hashBytes, keyBytes } from '../values.js'
+import { splitOutput } from '../../../base/codec/index.ts'
+import { blake3, createHasher } from '../../../base/crypto/index.ts'
+import type { ConsensusConfig, Hash, PublicKey, UserOutput } from '../../../base/model/index.ts'
+import { hashBytes, keyBytes } from '../values.ts'
 
 const FAN_OUT = 16
 

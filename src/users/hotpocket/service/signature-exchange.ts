@@ -6,11 +6,11 @@
  */
 
 import type { Logger } from 'pino'
-import type { PublicKey } from '../../../base/model/index.js'
-import type { AgreedChain } from '../../../engine/api/engine.js'
-import { readRequest } from '../../../network/fetch/read-request.js'
-import { type Network, RequestError } from '../../../network/index.js'
-import { SignatureFeed } from './signature-feed.js'
+import type { PublicKey } from '../../../base/model/index.ts'
+import type { AgreedChain } from '../../../engine/api/engine.ts'
+import { readRequest } from '../../../network/fetch/read-request.ts'
+import { type Network, RequestError } from '../../../network/index.ts'
+import { SignatureFeed } from './signature-feed.ts'
 import {
   decodeSignaturesRequest,
   encodeOutputSignature,
@@ -19,7 +19,7 @@ import {
   SERVICE,
   type SignatureSource,
   STREAM_MS
-} from './wire.js'
+} from './wire.ts'
 
 /** Relayed feeds may all go through one peer, and must leave room for this node's other requests to it. */
 const RELAYED_MAX = 32

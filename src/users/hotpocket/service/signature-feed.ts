@@ -5,11 +5,11 @@
  */
 
 import type { Logger } from 'pino'
-import { CodecError } from '../../../base/codec/index.js'
-import type { PublicKey } from '../../../base/model/index.js'
-import { BoundedMap, Changes } from '../../../base/util/collections/index.js'
-import { messageOf } from '../../../base/util/thrown.js'
-import { type Network, RequestError } from '../../../network/index.js'
+import { CodecError } from '../../../base/codec/index.ts'
+import type { PublicKey } from '../../../base/model/index.ts'
+import { BoundedMap, Changes } from '../../../base/util/collections/index.ts'
+import { messageOf } from '../../../base/util/thrown.ts'
+import { type Network, RequestError } from '../../../network/index.ts'
 import {
   decodeOutputSignature,
   encodeSignaturesRequest,
@@ -18,7 +18,7 @@ import {
   SERVICE,
   type SignatureSource,
   STREAM_MS
-} from './wire.js'
+} from './wire.ts'
 
 const RETRY_MS = 1000
 const TIMEOUT_MS = STREAM_MS + 10_000

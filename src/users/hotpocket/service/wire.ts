@@ -11,10 +11,10 @@ import {
   hexToBytes,
   KEY_BYTES,
   SIGNATURE_BYTES
-} from '../../../base/codec/canonical.js'
-import * as pb from '../../../base/codec/pb/sync.js'
-import type { PublicKey } from '../../../base/model/index.js'
-import type { Changes } from '../../../base/util/collections/index.js'
+} from '../../../base/codec/canonical.ts'
+import * as pb from '../../../base/codec/pb/sync.ts'
+import type { PublicKey } from '../../../base/model/index.ts'
+import type { Changes } from '../../../base/util/collections/index.ts'
 
 export const SERVICE = 'output-signatures'
 export const MESSAGE_BYTES = 96

@@ -1,7 +1,7 @@
 /** How fresh an HTTP caller needs the state of its read to be. */
-import { badRequest } from '../errors.js'
-import type { Exchange } from '../exchange.js'
-import { isSwitchedOn } from '../target.js'
+import { badRequest } from '../errors.ts'
+import type { Exchange } from '../exchange.ts'
+import { isSwitchedOn } from '../target.ts'
 
 /**
  * Parses `HP-After` or `?after`, which give a caller monotonic reads across nodes: the read waits until the state

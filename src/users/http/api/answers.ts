@@ -1,13 +1,13 @@
 /** Turns the contract's answers, and their receipts, into the HTTP responses of `/v1/request` and `/v1/read`. */
 import { isUtf8 } from 'node:buffer'
-import { answerOfRead } from '../../../base/codec/frames.js'
-import { buildReceipts, toReceiptBytes } from '../../../base/codec/receipts/receipt.js'
-import type { AnswerKind, RequestAnswer } from '../../../base/model/index.js'
-import { BEHIND_JOBS } from '../../../base/model/jobs.js'
-import { saysBehindJobs, saysStopped } from '../../../base/model/stop.js'
-import { HttpError } from '../errors.js'
-import type { Exchange } from '../exchange.js'
-import type { AnsweredBatch } from './calls.js'
+import { answerOfRead } from '../../../base/codec/frames.ts'
+import { buildReceipts, toReceiptBytes } from '../../../base/codec/receipts/receipt.ts'
+import type { AnswerKind, RequestAnswer } from '../../../base/model/index.ts'
+import { BEHIND_JOBS } from '../../../base/model/jobs.ts'
+import { saysBehindJobs, saysStopped } from '../../../base/model/stop.ts'
+import { HttpError } from '../errors.ts'
+import type { Exchange } from '../exchange.ts'
+import type { AnsweredBatch } from './calls.ts'
 
 /** A browser executes none of these content types, so an answer cannot inject a script. */
 const HEADERS_OF_KIND = {

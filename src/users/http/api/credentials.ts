@@ -2,12 +2,12 @@
  * Parses and verifies the signature with which an HTTP caller authenticates as a user. It comes in the headers
  * `HP-User` and `HP-Signature`, or in the query of a signed link. See protocols/http.md.
  */
-import { REQUEST_BATCH } from '../../../base/codec/request-batch.js'
-import { verifySignature } from '../../../base/crypto/index.js'
-import type { Hash, PublicKey } from '../../../base/model/index.js'
-import { badRequest, HttpError } from '../errors.js'
-import type { Exchange } from '../exchange.js'
-import type { ApiNode } from './types.js'
+import { REQUEST_BATCH } from '../../../base/codec/request-batch.ts'
+import { verifySignature } from '../../../base/crypto/index.ts'
+import type { Hash, PublicKey } from '../../../base/model/index.ts'
+import { badRequest, HttpError } from '../errors.ts'
+import type { Exchange } from '../exchange.ts'
+import type { ApiNode } from './types.ts'
 
 /** No UTF-8 text has the byte FF, so a signed login challenge is never a signed read. */
 const READ_PREFIX = Buffer.from('hp-p2p/read/1\xff', 'latin1')

@@ -5,13 +5,13 @@
  */
 import { createHash, randomBytes } from 'node:crypto'
 import isFresh from 'fresh'
-import { answerOfRead } from '../../../base/codec/frames.js'
-import { tryParseJson } from '../../../base/util/json.js'
-import { HttpError } from '../errors.js'
-import type { Exchange } from '../exchange.js'
-import { checkIfMatch, findRange } from '../ranges.js'
-import { contractError } from './answers.js'
-import { headersOfFile } from './file-headers.js'
+import { answerOfRead } from '../../../base/codec/frames.ts'
+import { tryParseJson } from '../../../base/util/json.ts'
+import { HttpError } from '../errors.ts'
+import type { Exchange } from '../exchange.ts'
+import { checkIfMatch, findRange } from '../ranges.ts'
+import { contractError } from './answers.ts'
+import { headersOfFile } from './file-headers.ts'
 
 /** A download holds this much memory, and each part costs one read. */
 const PART_BYTES = 1024 * 1024

@@ -7,11 +7,11 @@
  * is reused for another request. See protocols/http.md, "Unsigned requests".
  */
 import { hash, randomUUID } from 'node:crypto'
-import { encodeRequestBatch, REQUEST_BATCH } from '../../../base/codec/request-batch.js'
-import { Signer } from '../../../base/crypto/index.js'
-import type { Hash } from '../../../base/model/index.js'
-import type { Submission } from '../../requests/types.js'
-import { badRequest } from '../errors.js'
+import { encodeRequestBatch, REQUEST_BATCH } from '../../../base/codec/request-batch.ts'
+import { Signer } from '../../../base/crypto/index.ts'
+import type { Hash } from '../../../base/model/index.ts'
+import type { Submission } from '../../requests/types.ts'
+import { badRequest } from '../errors.ts'
 
 /** This leaves room for clocks that differ, within the longest life of a batch. */
 const ONE_TIME_LIFE_MS = 120_000

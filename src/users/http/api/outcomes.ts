@@ -2,10 +2,10 @@
  * Maps the failures of requests and reads to HTTP errors. The status tells the caller whether a retry is safe: after a
  * 4xx or 503 this attempt had no effect, while after a 500 or 504 the request may have run.
  */
-import { JOBS_RUNNING } from '../../../base/model/jobs.js'
-import type { ReadError } from '../../reads/types.js'
-import type { Answered, Outcome } from '../../requests/types.js'
-import { HttpError } from '../errors.js'
+import { JOBS_RUNNING } from '../../../base/model/jobs.ts'
+import type { ReadError } from '../../reads/types.ts'
+import type { Answered, Outcome } from '../../requests/types.ts'
+import { HttpError } from '../errors.ts'
 
 const RETRY = { retryAfterMs: 1000 }
 /** Any other refusal is transient and specific to this node, and gets 503. */

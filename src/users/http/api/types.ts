@@ -1,7 +1,7 @@
 /** The interface between the HTTP API and the node. `src/users/http/service` implements it. */
-import type { Hash, PublicKey } from '../../../base/model/index.js'
-import type { Reads } from '../../reads/types.js'
-import type { Requests } from '../../requests/types.js'
+import type { Hash, PublicKey } from '../../../base/model/index.ts'
+import type { Reads } from '../../reads/types.ts'
+import type { Requests } from '../../requests/types.ts'
 
 /** What may change from ledger to ledger. */
 export interface NetworkFacts {

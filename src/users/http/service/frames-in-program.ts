@@ -7,13 +7,13 @@
 
 import fs from 'node:fs'
 import { join } from 'node:path'
-import { createKeyPair } from '../../../base/crypto/index.js'
-import { Pacer } from '../../../base/util/pacer.js'
-import { listBelow, readPart } from '../../../governance/programs/files.js'
-import { PIECE_BYTES } from '../../../governance/programs/manifest.js'
-import { PAGE_FOLDER } from '../../../governance/programs/page.js'
-import { withDeadline } from '../../../network/index.js'
-import { ReadError, type Reads } from '../../index.js'
+import { createKeyPair } from '../../../base/crypto/index.ts'
+import { Pacer } from '../../../base/util/pacer.ts'
+import { listBelow, readPart } from '../../../governance/programs/files.ts'
+import { PIECE_BYTES } from '../../../governance/programs/manifest.ts'
+import { PAGE_FOLDER } from '../../../governance/programs/page.ts'
+import { withDeadline } from '../../../network/index.ts'
+import { ReadError, type Reads } from '../../index.ts'
 
 /** protocols/messages.md gives every library this error. The text survives compilers, bundlers and minifiers. */
 const MARK = Buffer.from('malformed frame')

@@ -6,15 +6,15 @@
 
 import fs, { type Stats } from 'node:fs'
 import { join, relative, sep } from 'node:path'
-import { BoundedMap } from '../../../base/util/collections/index.js'
-import { isAbsence } from '../../../base/util/files.js'
-import { type ErrorCode, errorCodeOf } from '../../../base/util/thrown.js'
-import { describeFile, readPart } from '../../../governance/programs/files.js'
-import { isLeftOut } from '../../../governance/programs/left-out.js'
-import { CONTRACT_FILES_MAX } from '../../../governance/programs/manifest.js'
-import { PAGE_FOLDER } from '../../../governance/programs/page.js'
-import { findSecretKey, isNodeKey } from '../../../governance/programs/secret-keys.js'
-import type { PageFile } from '../types.js'
+import { BoundedMap } from '../../../base/util/collections/index.ts'
+import { isAbsence } from '../../../base/util/files.ts'
+import { type ErrorCode, errorCodeOf } from '../../../base/util/thrown.ts'
+import { describeFile, readPart } from '../../../governance/programs/files.ts'
+import { isLeftOut } from '../../../governance/programs/left-out.ts'
+import { CONTRACT_FILES_MAX } from '../../../governance/programs/manifest.ts'
+import { PAGE_FOLDER } from '../../../governance/programs/page.ts'
+import { findSecretKey, isNodeKey } from '../../../governance/programs/secret-keys.ts'
+import type { PageFile } from '../types.ts'
 
 /** A caller can ask for names that no file has: too long, with a zero byte, or with bytes that the file system refuses. */
 const NO_SUCH_NAME = new Set<ErrorCode | undefined>([

@@ -4,17 +4,17 @@
  * expects framed messages, and the options of its adapter.
  */
 
-import { adaptedOf } from '../../../adapters/arguments.js'
-import type { AdapterOptions } from '../../../adapters/options.js'
-import type { Hash } from '../../../base/model/index.js'
-import { NodeError } from '../../../base/util/node-error.js'
-import { contractPaths, type NodeConfig } from '../../../config/index.js'
-import type { AgreedChain, Engine } from '../../../engine/api/engine.js'
-import type { Installed, Programs } from '../../../governance/deploy/programs.js'
-import { readConfig, type SharedLedgers } from '../../../storage/ledger/index.js'
-import type { Reads } from '../../index.js'
-import { HttpError } from '../errors.js'
-import { answersInFrames, holdsLibrary } from './frames-in-program.js'
+import { adaptedOf } from '../../../adapters/arguments.ts'
+import type { AdapterOptions } from '../../../adapters/options.ts'
+import type { Hash } from '../../../base/model/index.ts'
+import { NodeError } from '../../../base/util/node-error.ts'
+import { contractPaths, type NodeConfig } from '../../../config/index.ts'
+import type { AgreedChain, Engine } from '../../../engine/api/engine.ts'
+import type { Installed, Programs } from '../../../governance/deploy/programs.ts'
+import { readConfig, type SharedLedgers } from '../../../storage/ledger/index.ts'
+import type { Reads } from '../../index.ts'
+import { HttpError } from '../errors.ts'
+import { answersInFrames, holdsLibrary } from './frames-in-program.ts'
 
 export interface ProgramParts {
   config: NodeConfig

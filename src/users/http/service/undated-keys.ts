@@ -15,11 +15,11 @@
  * the ledgers, gets 12:04 again, and is answered without running.
  */
 
-import type { Ledger, PublicKey } from '../../../base/model/index.js'
-import { BoundedMap } from '../../../base/util/collections/index.js'
-import type { SearchedLedgers } from '../../requests/service/old-batches.js'
-import { HttpError } from '../errors.js'
-import { within } from '../exchange.js'
+import type { Ledger, PublicKey } from '../../../base/model/index.ts'
+import { BoundedMap } from '../../../base/util/collections/index.ts'
+import type { SearchedLedgers } from '../../requests/service/old-batches.ts'
+import { HttpError } from '../errors.ts'
+import { within } from '../exchange.ts'
 
 export const UNDATED_KEYS = {
   /**

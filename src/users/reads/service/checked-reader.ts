@@ -6,9 +6,9 @@
  * two answers is reported. The user still gets the answer of the long-running process, as in production.
  */
 
-import type { Hash } from '../../../base/model/index.js'
-import type { ContractLimits, ContractRunner, Execution, ExecutionOutcome } from '../../../contract/index.js'
-import { compareBytes, type Difference } from '../../../storage/compare/index.js'
+import type { Hash } from '../../../base/model/index.ts'
+import type { ContractLimits, ContractRunner, Execution, ExecutionOutcome } from '../../../contract/index.ts'
+import { compareBytes, type Difference } from '../../../storage/compare/index.ts'
 
 /** What reads need of a runner. */
 export type Reader = Pick<ContractRunner, 'start' | 'stop' | 'setLimits' | 'kill' | 'execute'>

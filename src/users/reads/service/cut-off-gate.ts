@@ -4,8 +4,8 @@
  * Every node is cut off for a moment after its start, and in a small network also while a peer restarts. So reads wait
  * at first. Once the node has been cut off at one ledger for longer, they are refused at once, and clients can move on.
  */
-import { CUT_OFF_GRACE_MS, describeCutOff } from '../../../base/model/cut-off.js'
-import type { CutOff } from '../types.js'
+import { CUT_OFF_GRACE_MS, describeCutOff } from '../../../base/model/cut-off.ts'
+import type { CutOff } from '../types.ts'
 
 const POLL_MS = 100
 

@@ -4,9 +4,9 @@
  * executed a ledger successfully.
  */
 
-import type { ConsensusConfig, Hash, LedgerHeader } from '../../../base/model/index.js'
-import { isOnTrial } from '../../../consensus/trial.js'
-import { findSkipped } from '../../../engine/run/run.js'
+import type { ConsensusConfig, Hash, LedgerHeader } from '../../../base/model/index.ts'
+import { isOnTrial } from '../../../consensus/trial.ts'
+import { findSkipped } from '../../../engine/run/run.ts'
 
 /** The search gives up after this many ledgers, and assumes that the program has run before them. */
 const LEDGERS_SEARCHED_MAX = 256

@@ -11,9 +11,9 @@
  * counts against all keys of the address.
  */
 
-import type { PublicKey } from '../../../base/model/index.js'
-import { BoundedMap } from '../../../base/util/collections/index.js'
-import { addressGroupOf } from '../../../base/util/rates/address.js'
+import type { PublicKey } from '../../../base/model/index.ts'
+import { BoundedMap } from '../../../base/util/collections/index.ts'
+import { addressGroupOf } from '../../../base/util/rates/address.ts'
 
 export const OFFENDER_LIMITS = {
   /** The debt that is tolerated, which is also the least that a failure adds. */

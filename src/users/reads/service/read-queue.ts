@@ -11,12 +11,12 @@
  */
 
 import { setMaxListeners } from 'node:events'
-import type { PublicKey } from '../../../base/model/index.js'
-import { setActiveTimeout } from '../../../base/util/active-clock.js'
-import { restAfter } from '../../../base/util/pause.js'
-import { COST_LIMITS, CostBook } from '../../../base/util/rates/cost-book.js'
-import { READS_PER_USER, ReadError } from '../../index.js'
-import { Offenders } from './offenders.js'
+import type { PublicKey } from '../../../base/model/index.ts'
+import { setActiveTimeout } from '../../../base/util/active-clock.ts'
+import { restAfter } from '../../../base/util/pause.ts'
+import { COST_LIMITS, CostBook } from '../../../base/util/rates/cost-book.ts'
+import { READS_PER_USER, ReadError } from '../../index.ts'
+import { Offenders } from './offenders.ts'
 
 export const QUEUE_LIMITS = {
   /** Waiting reads of all users. */

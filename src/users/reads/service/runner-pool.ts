@@ -7,7 +7,7 @@
  * in the background, and the call takes whichever comes first. Runners that nobody has needed for a while end.
  */
 
-import type { ContractRunner } from '../../../contract/index.js'
+import type { ContractRunner } from '../../../contract/index.ts'
 
 export const RUNNER_LIMITS = {
   /** A call waits this long for a busy runner before another is started. */

@@ -1,4 +1,4 @@
-import { CAUSES, type Difference, describeComparison } from '../../../storage/compare/index.js'
+import { CAUSES, type Difference, describeComparison } from '../../../storage/compare/index.ts'
 
 /**
  * Formats the report of a stale read: a resident program has answered from an in-memory cache that a later ledger has

@@ -13,14 +13,14 @@ import {
   encodeGenesis,
   hashedHeaderOf,
   plainOutputsRootOf
-} from '../../../base/codec/index.js'
-import { RECEIPT_LIMITS } from '../../../base/codec/receipts/receipt.js'
-import { toHex } from '../../../base/crypto/index.js'
-import type { ConsensusConfig, LedgerProof, ReceiptLink, ReceiptMilestone } from '../../../base/model/index.js'
-import { BoundedMap } from '../../../base/util/collections/index.js'
-import { quorumOf } from '../../../consensus/quorum.js'
-import type { RecordedAnswers } from '../../../engine/run/ledger-requests.js'
-import { decodeLinkRecord, type LedgerEntry, quorumRuleOf, type SharedLedgers } from '../../../storage/ledger/index.js'
+} from '../../../base/codec/index.ts'
+import { RECEIPT_LIMITS } from '../../../base/codec/receipts/receipt.ts'
+import { toHex } from '../../../base/crypto/index.ts'
+import type { ConsensusConfig, LedgerProof, ReceiptLink, ReceiptMilestone } from '../../../base/model/index.ts'
+import { BoundedMap } from '../../../base/util/collections/index.ts'
+import { quorumOf } from '../../../consensus/quorum.ts'
+import type { RecordedAnswers } from '../../../engine/run/ledger-requests.ts'
+import { decodeLinkRecord, type LedgerEntry, quorumRuleOf, type SharedLedgers } from '../../../storage/ledger/index.ts'
 
 export type ProofLedgers = Pick<SharedLedgers, 'getGenesis' | 'getConfig' | 'linkRecord' | 'milestones'>
 

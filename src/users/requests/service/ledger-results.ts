@@ -10,18 +10,18 @@
  */
 
 import type { Logger } from 'pino'
-import type { Hash, LedgerInput, LedgerProof } from '../../../base/model/index.js'
-import { isBatch } from '../../../base/model/inputs/index.js'
-import { carriedIn, sortByOutcome } from '../../../base/model/retry.js'
-import { BoundedMap, SetMap } from '../../../base/util/collections/index.js'
-import { messageOf } from '../../../base/util/thrown.js'
-import { loggedIdOf } from '../../../consensus/dedup-log.js'
-import type { Settlement } from '../../../engine/api/data.js'
-import type { AgreedChain, Engine } from '../../../engine/api/engine.js'
-import { hasBatches, RecordedAnswers } from '../../../engine/run/ledger-requests.js'
-import { Deadline } from '../../../network/wire/deadline.js'
-import type { SharedLedgers } from '../../../storage/ledger/index.js'
-import type { NotExecuted, Unknown } from '../types.js'
+import type { Hash, LedgerInput, LedgerProof } from '../../../base/model/index.ts'
+import { isBatch } from '../../../base/model/inputs/index.ts'
+import { carriedIn, sortByOutcome } from '../../../base/model/retry.ts'
+import { BoundedMap, SetMap } from '../../../base/util/collections/index.ts'
+import { messageOf } from '../../../base/util/thrown.ts'
+import { loggedIdOf } from '../../../consensus/dedup-log.ts'
+import type { Settlement } from '../../../engine/api/data.ts'
+import type { AgreedChain, Engine } from '../../../engine/api/engine.ts'
+import { hasBatches, RecordedAnswers } from '../../../engine/run/ledger-requests.ts'
+import { Deadline } from '../../../network/wire/deadline.ts'
+import type { SharedLedgers } from '../../../storage/ledger/index.ts'
+import type { NotExecuted, Unknown } from '../types.ts'
 
 export const RESULT_LIMITS = {
   /** The newest results stay in memory, for the resends that follow a lost connection. */

@@ -8,14 +8,14 @@
  */
 
 import type { Logger } from 'pino'
-import { decodeCanonical } from '../../../base/codec/index.js'
-import * as pb from '../../../base/codec/pb/sync.js'
-import type { Ledger } from '../../../base/model/index.js'
-import { messageOf } from '../../../base/util/thrown.js'
-import type { Engine, LedgerListener } from '../../../engine/api/engine.js'
-import { hasBatches } from '../../../engine/run/ledger-requests.js'
-import { readRequest } from '../../../network/fetch/read-request.js'
-import type { Network } from '../../../network/index.js'
+import { decodeCanonical } from '../../../base/codec/index.ts'
+import * as pb from '../../../base/codec/pb/sync.ts'
+import type { Ledger } from '../../../base/model/index.ts'
+import { messageOf } from '../../../base/util/thrown.ts'
+import type { Engine, LedgerListener } from '../../../engine/api/engine.ts'
+import { hasBatches } from '../../../engine/run/ledger-requests.ts'
+import { readRequest } from '../../../network/fetch/read-request.ts'
+import type { Network } from '../../../network/index.ts'
 
 const SERVICE = 'next-ledger'
 const REQUEST_BYTES = 16

@@ -9,9 +9,9 @@
  */
 
 import type { Logger } from 'pino'
-import { openBatch } from '../../../base/codec/index.js'
-import { type Signer, verifySignature } from '../../../base/crypto/index.js'
-import type { Hash, PublicKey } from '../../../base/model/index.js'
+import { openBatch } from '../../../base/codec/index.ts'
+import { type Signer, verifySignature } from '../../../base/crypto/index.ts'
+import type { Hash, PublicKey } from '../../../base/model/index.ts'
 import {
   CLAIM_BYTES,
   CLOCK_ID,
@@ -20,17 +20,17 @@ import {
   encodeClaim,
   signedBytesOf,
   type TimeProof
-} from '../../../base/model/no-effect-proof.js'
-import { toAbortSignal } from '../../../base/util/light-signal.js'
-import { addressGroupOf } from '../../../base/util/rates/address.js'
-import { messageOf } from '../../../base/util/thrown.js'
-import { quorumOf, safeFaults } from '../../../consensus/quorum.js'
-import type { AgreedChain } from '../../../engine/api/engine.js'
-import type { EngineStatus } from '../../../engine/api/status.js'
-import { type Network, RequestError } from '../../../network/index.js'
-import type { NotExecuted, Outcome, Submission } from '../types.js'
-import type { LedgerProofs } from './ledger-proofs.js'
-import type { Outcomes } from './outcomes.js'
+} from '../../../base/model/no-effect-proof.ts'
+import { toAbortSignal } from '../../../base/util/light-signal.ts'
+import { addressGroupOf } from '../../../base/util/rates/address.ts'
+import { messageOf } from '../../../base/util/thrown.ts'
+import { quorumOf, safeFaults } from '../../../consensus/quorum.ts'
+import type { AgreedChain } from '../../../engine/api/engine.ts'
+import type { EngineStatus } from '../../../engine/api/status.ts'
+import { type Network, RequestError } from '../../../network/index.ts'
+import type { NotExecuted, Outcome, Submission } from '../types.ts'
+import type { LedgerProofs } from './ledger-proofs.ts'
+import type { Outcomes } from './outcomes.ts'
 
 const SERVICE = 'no-effect'
 const SIGNATURE_BYTES = 64

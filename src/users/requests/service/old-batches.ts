@@ -8,15 +8,15 @@
  */
 
 import type { Logger } from 'pino'
-import { REQUEST_BATCH } from '../../../base/codec/index.js'
-import type { Hash } from '../../../base/model/index.js'
-import { BoundedMap } from '../../../base/util/collections/index.js'
-import { addressGroupOf } from '../../../base/util/rates/address.js'
-import { PeerTimes } from '../../../base/util/rates/peer-rates.js'
-import { messageOf } from '../../../base/util/thrown.js'
-import { loggedIdOf } from '../../../consensus/dedup-log.js'
-import type { BatchStatus } from '../../../engine/api/data.js'
-import type { SharedLedgers } from '../../../storage/ledger/index.js'
+import { REQUEST_BATCH } from '../../../base/codec/index.ts'
+import type { Hash } from '../../../base/model/index.ts'
+import { BoundedMap } from '../../../base/util/collections/index.ts'
+import { addressGroupOf } from '../../../base/util/rates/address.ts'
+import { PeerTimes } from '../../../base/util/rates/peer-rates.ts'
+import { messageOf } from '../../../base/util/thrown.ts'
+import { loggedIdOf } from '../../../consensus/dedup-log.ts'
+import type { BatchStatus } from '../../../engine/api/data.ts'
+import type { SharedLedgers } from '../../../storage/ledger/index.ts'
 
 const SEARCH_LIMITS = {
   atOnce: 2,

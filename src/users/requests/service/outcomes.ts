@@ -6,15 +6,15 @@
  * follows the batch from the status that was found.
  */
 
-import { openBatch } from '../../../base/codec/index.js'
-import type { Hash } from '../../../base/model/index.js'
-import { loggedIdOf } from '../../../consensus/dedup-log.js'
-import type { IdempotentBatch } from '../../../engine/api/data.js'
-import type { Engine } from '../../../engine/api/engine.js'
-import type { Outcome, Submission } from '../types.js'
-import { NOT_FETCHED_YET } from './ledger-results.js'
-import type { OldBatches } from './old-batches.js'
-import type { Inquiry, RequestService } from './request-service.js'
+import { openBatch } from '../../../base/codec/index.ts'
+import type { Hash } from '../../../base/model/index.ts'
+import { loggedIdOf } from '../../../consensus/dedup-log.ts'
+import type { IdempotentBatch } from '../../../engine/api/data.ts'
+import type { Engine } from '../../../engine/api/engine.ts'
+import type { Outcome, Submission } from '../types.ts'
+import { NOT_FETCHED_YET } from './ledger-results.ts'
+import type { OldBatches } from './old-batches.ts'
+import type { Inquiry, RequestService } from './request-service.ts'
 
 const SEARCHING: Outcome = {
   status: 'unknown',

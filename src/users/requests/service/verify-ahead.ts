@@ -6,9 +6,9 @@
  * Submissions are passed on in the order of their arrival. One without a good verdict is passed on unchanged, so that
  * the intake alone refuses.
  */
-import { isPublicKey, SIGNATURE_BYTES } from '../../../base/crypto/index.js'
-import type { VerifierThread } from '../../../base/crypto/verifier-thread.js'
-import type { Outcome, Requests, Submission } from '../types.js'
+import { isPublicKey, SIGNATURE_BYTES } from '../../../base/crypto/index.ts'
+import type { VerifierThread } from '../../../base/crypto/verifier-thread.ts'
+import type { Outcome, Requests, Submission } from '../types.ts'
 
 export const AHEAD_LIMITS = {
   /** The thread is used once this many submissions have each followed the last within `gapMs`. */

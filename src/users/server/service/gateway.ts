@@ -1,12 +1,12 @@
 /** Starts the users' server with the node's settings, and joins it to the queue of inputs that wait for a ledger. */
 
 import type { Logger } from 'pino'
-import type { Hash } from '../../../base/model/index.js'
-import { isServiceProxied, ownServiceName } from '../../../base/util/own-service.js'
-import type { NodeConfig } from '../../../config/index.js'
-import { DEFAULT_USER_LIMITS } from '../../../config/user-limits.js'
-import type { AgreedChain, Engine } from '../../../engine/api/engine.js'
-import type { HttpService } from '../../http/types.js'
+import type { Hash } from '../../../base/model/index.ts'
+import { isServiceProxied, ownServiceName } from '../../../base/util/own-service.ts'
+import type { NodeConfig } from '../../../config/index.ts'
+import { DEFAULT_USER_LIMITS } from '../../../config/user-limits.ts'
+import type { AgreedChain, Engine } from '../../../engine/api/engine.ts'
+import type { HttpService } from '../../http/types.ts'
 import {
   type CallService,
   createPrototypeProtocol,
@@ -15,11 +15,11 @@ import {
   type Reads,
   type RequestTerms,
   readCertificate
-} from '../../index.js'
-import { UserConditions } from '../conditions.js'
-import { RecentCalls } from '../recent-calls.js'
-import type { UserServerOptions } from '../types.js'
-import type { UserServer } from '../user-server.js'
+} from '../../index.ts'
+import { UserConditions } from '../conditions.ts'
+import { RecentCalls } from '../recent-calls.ts'
+import type { UserServerOptions } from '../types.ts'
+import type { UserServer } from '../user-server.ts'
 
 const SIGNED_ONLY =
   'this network takes only signed inputs, because it was founded with `unsignedinputs` off: sign your requests, or found a network with `--unsignedinputs on`'

@@ -6,12 +6,12 @@
  * clocks differ, and a ledger that has waited for a quorum has the time at which it was proposed. The webhook therefore
  * begins no later than with the first ledger that the node sees being decided.
  */
-import { parseCursor } from '../../../base/codec/events/cursor.js'
-import type { WebhookStart } from '../../../base/model/webhook.js'
-import type { Network } from '../../../network/index.js'
-import { orNull, type SharedLedgers } from '../../../storage/ledger/index.js'
-import type { Sender, WebhookIntegration } from '../sender.js'
-import type { Progress } from '../types.js'
+import { parseCursor } from '../../../base/codec/events/cursor.ts'
+import type { WebhookStart } from '../../../base/model/webhook.ts'
+import type { Network } from '../../../network/index.ts'
+import { orNull, type SharedLedgers } from '../../../storage/ledger/index.ts'
+import type { Sender, WebhookIntegration } from '../sender.ts'
+import type { Progress } from '../types.ts'
 
 export interface FirstLedgerOptions {
   ledgers: Pick<SharedLedgers, 'first' | 'firstSince' | 'header' | 'older' | 'tip' | 'tipLink'>

@@ -3,11 +3,11 @@
  * hears of progress at once, and knows how old each report can be. The connection proves the partner's key.
  */
 import * as v from 'valibot'
-import type { PublicKey } from '../../../base/model/index.js'
-import { parseJson } from '../../../base/util/json.js'
-import { pause } from '../../../base/util/pause.js'
-import type { Network } from '../../../network/index.js'
-import { HOOK_REPORT } from '../failover.js'
+import type { PublicKey } from '../../../base/model/index.ts'
+import { parseJson } from '../../../base/util/json.ts'
+import { pause } from '../../../base/util/pause.ts'
+import type { Network } from '../../../network/index.ts'
+import { HOOK_REPORT } from '../failover.ts'
 
 const SERVICE = 'integrations'
 export const REPORT_BYTES = 1024 * 1024

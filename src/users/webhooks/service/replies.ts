@@ -15,16 +15,16 @@
  * thus have the same slot, and ledgers take only one of them.
  */
 import { hash } from 'node:crypto'
-import { encodeRequestBatch, REQUEST_BATCH } from '../../../base/codec/request-batch.js'
-import { Signer } from '../../../base/crypto/index.js'
-import type { Hash, RequestAnswer } from '../../../base/model/index.js'
-import { pause } from '../../../base/util/pause.js'
-import { loggedIdOf } from '../../../consensus/dedup-log.js'
-import { withDeadline } from '../../../network/wire/deadline.js'
-import type { SharedLedgers } from '../../../storage/ledger/index.js'
-import type { LedgerResult, LedgerResults } from '../../requests/service/ledger-results.js'
-import type { Outcome, Requests } from '../../requests/types.js'
-import { DeliveryError, type Replier, type WebhookEvent } from '../types.js'
+import { encodeRequestBatch, REQUEST_BATCH } from '../../../base/codec/request-batch.ts'
+import { Signer } from '../../../base/crypto/index.ts'
+import type { Hash, RequestAnswer } from '../../../base/model/index.ts'
+import { pause } from '../../../base/util/pause.ts'
+import { loggedIdOf } from '../../../consensus/dedup-log.ts'
+import { withDeadline } from '../../../network/wire/deadline.ts'
+import type { SharedLedgers } from '../../../storage/ledger/index.ts'
+import type { LedgerResult, LedgerResults } from '../../requests/service/ledger-results.ts'
+import type { Outcome, Requests } from '../../requests/types.ts'
+import { DeliveryError, type Replier, type WebhookEvent } from '../types.ts'
 
 /** Every release must compute the same slots. They are 2 modulo 4, which sets them apart from the key's other requests. */
 const SLOTS = { periodMs: 240_000, stepMs: 4, residueMs: 2 }

@@ -1,13 +1,13 @@
 /** Applies the rules of ../failover.ts to this node's senders: starts and halts them, and moves their cursors. */
 import { hash } from 'node:crypto'
 import type { Logger } from 'pino'
-import type { PublicKey } from '../../../base/model/index.js'
-import type { SharingStatus } from '../../../base/model/webhook.js'
-import type { IntegrationStore } from '../../integrations/store.js'
-import type { Integration } from '../../integrations/types.js'
-import { type HookReport, nextRole, type Role, shouldAdopt } from '../failover.js'
-import type { Sender } from '../sender.js'
-import { Partners, type PartnersOptions, REPORT_BYTES, type Shared } from './partners.js'
+import type { PublicKey } from '../../../base/model/index.ts'
+import type { SharingStatus } from '../../../base/model/webhook.ts'
+import type { IntegrationStore } from '../../integrations/store.ts'
+import type { Integration } from '../../integrations/types.ts'
+import { type HookReport, nextRole, type Role, shouldAdopt } from '../failover.ts'
+import type { Sender } from '../sender.ts'
+import { Partners, type PartnersOptions, REPORT_BYTES, type Shared } from './partners.ts'
 
 export interface SharingOptions extends PartnersOptions {
   integrations: Pick<IntegrationStore, 'list'>

@@ -1,11 +1,11 @@
 /** The webhooks' progress as the ledger store holds it. */
 import * as v from 'valibot'
-import { parseCursor } from '../../../base/codec/events/cursor.js'
-import type { PublicKey } from '../../../base/model/index.js'
-import { RESTORED_MS_META, WEBHOOKS_META, type WebhookStart } from '../../../base/model/webhook.js'
-import { type MetaStore, readStored, type SharedLedgers, writeStored } from '../../../storage/ledger/index.js'
-import { PROGRESS } from '../types.js'
-import { isLeftOver } from './first-ledger.js'
+import { parseCursor } from '../../../base/codec/events/cursor.ts'
+import type { PublicKey } from '../../../base/model/index.ts'
+import { RESTORED_MS_META, WEBHOOKS_META, type WebhookStart } from '../../../base/model/webhook.ts'
+import { type MetaStore, readStored, type SharedLedgers, writeStored } from '../../../storage/ledger/index.ts'
+import { PROGRESS } from '../types.ts'
+import { isLeftOver } from './first-ledger.ts'
 
 export const readProgress = (store: MetaStore) => readStored(store, WEBHOOKS_META, v.record(v.string(), PROGRESS))
 

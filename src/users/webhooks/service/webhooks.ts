@@ -10,7 +10,7 @@
  */
 
 import type { Logger } from 'pino'
-import type { Ledger, PublicKey } from '../../../base/model/index.js'
+import type { Ledger, PublicKey } from '../../../base/model/index.ts'
 import {
   type SharingStatus,
   type SkippedEvent,
@@ -18,31 +18,31 @@ import {
   WEBHOOKS_META,
   type WebhookAttempt,
   type WebhookStatus
-} from '../../../base/model/webhook.js'
-import { BoundedMap } from '../../../base/util/collections/bounded-map.js'
-import { DAY_MS } from '../../../base/util/duration.js'
-import { Mutex } from '../../../base/util/mutex.js'
-import { shellWord } from '../../../base/util/shell-word.js'
-import { messageOf } from '../../../base/util/thrown.js'
-import type { EngineStatus } from '../../../engine/api/status.js'
-import type { MetaStore, SharedLedgers } from '../../../storage/ledger/index.js'
-import { IntegrationError } from '../../integrations/records.js'
-import type { IntegrationStore } from '../../integrations/store.js'
-import type { Integration, WebhookSettings } from '../../integrations/types.js'
-import { SKIPPED } from '../delivery.js'
-import { Sender, type SenderOptions, type WebhookIntegration } from '../sender.js'
-import type { Progress } from '../types.js'
-import { countDropped } from '../waiting.js'
+} from '../../../base/model/webhook.ts'
+import { BoundedMap } from '../../../base/util/collections/bounded-map.ts'
+import { DAY_MS } from '../../../base/util/duration.ts'
+import { Mutex } from '../../../base/util/mutex.ts'
+import { shellWord } from '../../../base/util/shell-word.ts'
+import { messageOf } from '../../../base/util/thrown.ts'
+import type { EngineStatus } from '../../../engine/api/status.ts'
+import type { MetaStore, SharedLedgers } from '../../../storage/ledger/index.ts'
+import { IntegrationError } from '../../integrations/records.ts'
+import type { IntegrationStore } from '../../integrations/store.ts'
+import type { Integration, WebhookSettings } from '../../integrations/types.ts'
+import { SKIPPED } from '../delivery.ts'
+import { Sender, type SenderOptions, type WebhookIntegration } from '../sender.ts'
+import type { Progress } from '../types.ts'
+import { countDropped } from '../waiting.ts'
 import {
   type FirstLedgerOptions,
   findFirstLedger,
   firstProgress,
   followsIndirectly,
   isLeftOver
-} from './first-ledger.js'
-import { Replies, type RepliesOptions } from './replies.js'
-import { Sharing, type SharingOptions } from './sharing.js'
-import { readProgress, settleRestoredMs } from './stored-progress.js'
+} from './first-ledger.ts'
+import { Replies, type RepliesOptions } from './replies.ts'
+import { Sharing, type SharingOptions } from './sharing.ts'
+import { readProgress, settleRestoredMs } from './stored-progress.ts'
 
 export const HOLD = { mostMs: 7 * DAY_MS, freeBytes: 2 ** 30 }
 const SAVE_MS = 100

@@ -1,10 +1,10 @@
 /** Notes all that a client tells its application unasked: events, snapshots, gaps, outputs and notices. */
-import type { LibraryCaller } from '../callers.js'
-import type { Call } from '../history.js'
-import type { Finding } from '../model.js'
-import { type Look, messageOf, positionOf } from '../register.js'
-import { FORGED } from './lies.js'
-import type { Stream } from './stream-model.js'
+import type { LibraryCaller } from '../callers.ts'
+import type { Call } from '../history.ts'
+import type { Finding } from '../model.ts'
+import { type Look, messageOf, positionOf } from '../register.ts'
+import { FORGED } from './lies.ts'
+import type { Stream } from './stream-model.ts'
 
 export class Follower {
   readonly streams: Stream[] = []

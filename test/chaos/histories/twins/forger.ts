@@ -1,5 +1,5 @@
 /** Signs false answers to verified reads and event ranges with the one validator's key that the mock gateway holds. */
-import { type Signer, taggedHash, verifySignature } from '../../../../src/base/crypto/index.js'
+import { type Signer, taggedHash, verifySignature } from '../../../../src/base/crypto/index.ts'
 import {
   ANSWER_DOMAIN,
   type ConfirmationHead,
@@ -7,9 +7,9 @@ import {
   QUESTION_DOMAIN,
   type Statement,
   statementBytes
-} from '../../../../src/base/model/confirmation.js'
-import type { Random } from '../../../sim/random.js'
-import { alterText } from './lies.js'
+} from '../../../../src/base/model/confirmation.ts'
+import type { Random } from '../../../sim/random.ts'
+import { alterText } from './lies.ts'
 
 export class Forger {
   /** How often honest signatures have fitted this class's idea of what is signed. Otherwise its forgeries test nothing. */

@@ -6,10 +6,10 @@
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { WebSocket, WebSocketServer } from 'ws'
-import { HOST } from '../../../helpers/ports.js'
-import type { Random } from '../../../sim/random.js'
-import type { Forger } from './forger.js'
-import { alterQuestion, alterText, FORGED, inventNotice, inventRefusal } from './lies.js'
+import { HOST } from '../../../helpers/ports.ts'
+import type { Random } from '../../../sim/random.ts'
+import type { Forger } from './forger.ts'
+import { alterQuestion, alterText, FORGED, inventNotice, inventRefusal } from './lies.ts'
 
 /** The name of each kind of call, by its number. */
 const CALLS = [undefined, 'request', 'subscribe', 'time', 'confirm'] as const

@@ -1,5 +1,5 @@
 /** The content of the mock gateway's lies. Most are well-formed, so that only a missing proof gives them away. */
-import type { Random } from '../../../sim/random.js'
+import type { Random } from '../../../sim/random.ts'
 
 /** Marks text that no honest node has sent. */
 export const FORGED = 'forged by the gateway'

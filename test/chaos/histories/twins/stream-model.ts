@@ -1,5 +1,5 @@
 /** Checks what subscribers have got against the order of the writes. The register emits one event for each write. */
-import type { Finding } from '../model.js'
+import type { Finding } from '../model.ts'
 
 export interface Stream {
   name: string

@@ -1,4 +1,4 @@
-import type { Random } from '../../../sim/random.js'
+import type { Random } from '../../../sim/random.ts'
 
 /** Values at which lengths and counts break. */
 export const NUMBERS: readonly number[] = [

@@ -1,6 +1,6 @@
-import type { Random } from '../../../sim/random.js'
-import { NUMBERS } from './bytes.js'
-import { mutateText, ODD_TEXTS, oddText } from './text.js'
+import type { Random } from '../../../sim/random.ts'
+import { NUMBERS } from './bytes.ts'
+import { mutateText, ODD_TEXTS, oddText } from './text.ts'
 
 type Json = null | boolean | number | string | Json[] | { [key: string]: Json }
 

@@ -1,9 +1,9 @@
-import type { Random } from '../../../sim/random.js'
-import type { Target } from '../target.js'
-import { mutateBytes } from './bytes.js'
-import { mutateJson } from './json.js'
-import { mutateProtobuf } from './protobuf.js'
-import { mutateText } from './text.js'
+import type { Random } from '../../../sim/random.ts'
+import type { Target } from '../target.ts'
+import { mutateBytes } from './bytes.ts'
+import { mutateJson } from './json.ts'
+import { mutateProtobuf } from './protobuf.ts'
+import { mutateText } from './text.ts'
 
 const MAX_BYTES = 4096
 /** Most mutations on top of each other. */

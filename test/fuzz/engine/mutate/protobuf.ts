@@ -1,5 +1,5 @@
-import type { Random } from '../../../sim/random.js'
-import { mutateBytes, NUMBERS, pushVarint, randomBytes } from './bytes.js'
+import type { Random } from '../../../sim/random.ts'
+import { mutateBytes, NUMBERS, pushVarint, randomBytes } from './bytes.ts'
 
 /** A field as it stands on the wire. */
 interface Field {

@@ -1,5 +1,5 @@
-import type { Random } from '../../../sim/random.js'
-import { NUMBERS } from './bytes.js'
+import type { Random } from '../../../sim/random.ts'
+import { NUMBERS } from './bytes.ts'
 
 /** Texts that parsers trip over. */
 export const ODD_TEXTS: readonly string[] = [

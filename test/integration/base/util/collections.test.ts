@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { BoundedMap, FairQueue } from '../../../../src/base/util/collections/index.js'
-import { collectionSizes, type Debuggable } from '../../../helpers/collection-sizes.js'
+import { BoundedMap, FairQueue } from '../../../../src/base/util/collections/index.ts'
+import { collectionSizes, type Debuggable } from '../../../helpers/collection-sizes.ts'
 
 describe('BoundedMap', () => {
   it('holds the newest entries that fit its bounds, after any operations', () => {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import type { KubernetesApi } from '../../../../src/cli/container/kubernetes.js'
-import { replaceStuckPods } from '../../../../src/cli/container/stuck-pods.js'
+import type { KubernetesApi } from '../../../../src/cli/container/kubernetes.ts'
+import { replaceStuckPods } from '../../../../src/cli/container/stuck-pods.ts'
 
 const SET = {
   metadata: { generation: 2 },

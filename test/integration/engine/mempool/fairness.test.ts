@@ -1,11 +1,11 @@
 import type { Socket } from 'node:net'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { createKeyPair } from '../../../../src/base/crypto/index.js'
-import { FAIR_SHARE } from '../../../../src/engine/mempool/fair-share.js'
-import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.js'
-import type { ClosedInput, InputSource, Selection } from '../../../../src/engine/mempool/types.js'
-import { waitUntil } from '../../../helpers/wait.js'
-import { RawUser, startServer } from '../../../unit/users/helpers.js'
+import { createKeyPair } from '../../../../src/base/crypto/index.ts'
+import { FAIR_SHARE } from '../../../../src/engine/mempool/fair-share.ts'
+import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.ts'
+import type { ClosedInput, InputSource, Selection } from '../../../../src/engine/mempool/types.ts'
+import { waitUntil } from '../../../helpers/wait.ts'
+import { RawUser, startServer } from '../../../unit/users/helpers.ts'
 
 const KEYS = Array.from({ length: 60 }, (_, index) => index.toString(16).padStart(64, '0'))
 const ROOM = 64 * 1024 * 1024

@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { inputIdOf } from '../../../../src/base/codec/input-id.js'
-import type { ProposalUser } from '../../../../src/base/model/index.js'
-import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.js'
-import type { InputSource, PendingInput } from '../../../../src/engine/mempool/types.js'
+import { inputIdOf } from '../../../../src/base/codec/input-id.ts'
+import type { ProposalUser } from '../../../../src/base/model/index.ts'
+import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.ts'
+import type { InputSource, PendingInput } from '../../../../src/engine/mempool/types.ts'
 
 /** Six users with two sessions each; keys and challenges in no special order. */
 const USERS = ['9', '1', 'c', '4', 'e', '7'].map((digit) => digit.repeat(64))

@@ -1,27 +1,27 @@
 import fs from 'node:fs'
 import { setImmediate } from 'node:timers/promises'
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest'
-import { encodeLedgerRecord, encodeOutputList } from '../../../../src/base/codec/index.js'
-import * as pb from '../../../../src/base/codec/pb/sync.js'
-import type { Certificate, Ledger } from '../../../../src/base/model/index.js'
-import { reserveOf } from '../../../../src/base/system/disk-reserve.js'
-import { holdingsOf, serveHoldings } from '../../../../src/engine/peers/holdings.js'
-import type { ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.js'
-import * as runs from '../../../../src/engine/replication/fetch/history-runs.js'
-import { serve } from '../../../../src/engine/replication/fetch/services.js'
-import { Backfill } from '../../../../src/engine/replication/history/backfill.js'
-import { skipLostLedgers } from '../../../../src/engine/replication/history/skip.js'
-import { serveStart } from '../../../../src/governance/join/join-services.js'
-import { type Network, RequestError } from '../../../../src/network/index.js'
-import { examineOutputs } from '../../../../src/operator/diagnosis/history.js'
+import { encodeLedgerRecord, encodeOutputList } from '../../../../src/base/codec/index.ts'
+import * as pb from '../../../../src/base/codec/pb/sync.ts'
+import type { Certificate, Ledger } from '../../../../src/base/model/index.ts'
+import { reserveOf } from '../../../../src/base/system/disk-reserve.ts'
+import { holdingsOf, serveHoldings } from '../../../../src/engine/peers/holdings.ts'
+import type { ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.ts'
+import * as runs from '../../../../src/engine/replication/fetch/history-runs.ts'
+import { serve } from '../../../../src/engine/replication/fetch/services.ts'
+import { Backfill } from '../../../../src/engine/replication/history/backfill.ts'
+import { skipLostLedgers } from '../../../../src/engine/replication/history/skip.ts'
+import { serveStart } from '../../../../src/governance/join/join-services.ts'
+import { type Network, RequestError } from '../../../../src/network/index.ts'
+import { examineOutputs } from '../../../../src/operator/diagnosis/history.ts'
 import {
   type KeptLedgers,
   type LedgerStore,
   LedgerStoreError,
   verifyKept
-} from '../../../../src/storage/ledger/index.js'
-import { RUN } from '../../../../src/storage/ledger/runs.js'
-import { outputsOf, textsOf } from '../../../unit/engine/replication/execution-rig.js'
+} from '../../../../src/storage/ledger/index.ts'
+import { RUN } from '../../../../src/storage/ledger/runs.ts'
+import { outputsOf, textsOf } from '../../../unit/engine/replication/execution-rig.ts'
 import {
   certify,
   GENESIS,
@@ -31,13 +31,13 @@ import {
   makeLedger,
   SIGNERS,
   USERS
-} from '../../../unit/storage/ledger/chain.js'
-import { appendAll, makeChangingChain } from '../../../unit/storage/ledger/changing-chain.js'
-import { recentStore } from '../../storage/ledger/recent-store.js'
-import { sparseChain } from '../../storage/ledger/sparse-store.js'
+} from '../../../unit/storage/ledger/chain.ts'
+import { appendAll, makeChangingChain } from '../../../unit/storage/ledger/changing-chain.ts'
+import { recentStore } from '../../storage/ledger/recent-store.ts'
+import { sparseChain } from '../../storage/ledger/sparse-store.ts'
 
 // The exports of a built module cannot be spied on.
-vi.mock('../../../../src/engine/replication/fetch/history-runs.js', async (original) => ({
+vi.mock('../../../../src/engine/replication/fetch/history-runs.ts', async (original) => ({
   ...(await original<object>())
 }))
 

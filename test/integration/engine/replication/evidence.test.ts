@@ -2,21 +2,21 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { formatEvidence, verifyEvidence } from '../../../../src/base/codec/equivocation.js'
+import { formatEvidence, verifyEvidence } from '../../../../src/base/codec/equivocation.ts'
 import {
   encodeConsensusMessage,
   SIGNING_DOMAINS,
   type Signed,
   signPayload,
   voteBytes
-} from '../../../../src/base/codec/index.js'
-import type { Vote } from '../../../../src/base/model/index.js'
-import { GossipIntake, type GossipIntakeOptions } from '../../../../src/engine/replication/driver/gossip-intake.js'
-import { type ProposalDraft, ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.js'
-import { callCli } from '../../../helpers/call-cli.js'
-import { quickDir } from '../../../helpers/quick-dir.js'
-import { makeSigner } from '../../../unit/engine/replication/forwarding/helpers.js'
-import { makeConfig, SIGNERS } from '../../../unit/storage/ledger/chain.js'
+} from '../../../../src/base/codec/index.ts'
+import type { Vote } from '../../../../src/base/model/index.ts'
+import { GossipIntake, type GossipIntakeOptions } from '../../../../src/engine/replication/driver/gossip-intake.ts'
+import { type ProposalDraft, ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.ts'
+import { callCli } from '../../../helpers/call-cli.ts'
+import { quickDir } from '../../../helpers/quick-dir.ts'
+import { makeSigner } from '../../../unit/engine/replication/forwarding/helpers.ts'
+import { makeConfig, SIGNERS } from '../../../unit/storage/ledger/chain.ts'
 
 const [networkId, ONE, TWO] = ['ab'.repeat(32), '01'.repeat(32), '02'.repeat(32)]
 const SEQ = 1000

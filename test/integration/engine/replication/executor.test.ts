@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { EMPTY_OUTPUTS_ROOT, inputsHashOf, outputsRootOf } from '../../../../src/base/codec/index.js'
+import { EMPTY_OUTPUTS_ROOT, inputsHashOf, outputsRootOf } from '../../../../src/base/codec/index.ts'
 import type {
   AgreedResult,
   ExecutionResult,
@@ -12,20 +12,20 @@ import type {
   Ledger,
   LedgerInput,
   UserOutput
-} from '../../../../src/base/model/index.js'
-import type { ExecutionOutcome } from '../../../../src/contract/index.js'
-import type { Settlement } from '../../../../src/engine/api/data.js'
-import { Lifecycle } from '../../../../src/engine/lifecycle/lifecycle.js'
-import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.js'
-import { Backlog } from '../../../../src/engine/replication/execution/backlog.js'
-import { Executor } from '../../../../src/engine/replication/execution/executor.js'
-import type { ExecutorOptions } from '../../../../src/engine/replication/execution/executor-options.js'
-import { FastForward, type FastForwardOptions } from '../../../../src/engine/replication/execution/fast-forward.js'
-import { findUncommittedRun } from '../../../../src/engine/replication/execution/resume.js'
-import { StateRepair, type StateRepairOptions } from '../../../../src/engine/replication/execution/state-repair.js'
-import { CoordinatedRestart } from '../../../../src/engine/run/coordinated-restart.js'
-import { LedgerStoreError } from '../../../../src/storage/ledger/index.js'
-import { StateError } from '../../../../src/storage/state/index.js'
+} from '../../../../src/base/model/index.ts'
+import type { ExecutionOutcome } from '../../../../src/contract/index.ts'
+import type { Settlement } from '../../../../src/engine/api/data.ts'
+import { Lifecycle } from '../../../../src/engine/lifecycle/lifecycle.ts'
+import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.ts'
+import { Backlog } from '../../../../src/engine/replication/execution/backlog.ts'
+import { Executor } from '../../../../src/engine/replication/execution/executor.ts'
+import type { ExecutorOptions } from '../../../../src/engine/replication/execution/executor-options.ts'
+import { FastForward, type FastForwardOptions } from '../../../../src/engine/replication/execution/fast-forward.ts'
+import { findUncommittedRun } from '../../../../src/engine/replication/execution/resume.ts'
+import { StateRepair, type StateRepairOptions } from '../../../../src/engine/replication/execution/state-repair.ts'
+import { CoordinatedRestart } from '../../../../src/engine/run/coordinated-restart.ts'
+import { LedgerStoreError } from '../../../../src/storage/ledger/index.ts'
+import { StateError } from '../../../../src/storage/state/index.ts'
 
 const USER = 'ab'.repeat(32)
 const hashOf = (seq: number): Hash => seq.toString(16).padStart(64, '0')
@@ -49,15 +49,15 @@ function ledgerOf(seq: number, inputs: LedgerInput[] = [], executed = seq - 1): 
 type Fakes = ReturnType<Rig['fakes']>
 
 // The rig stands in for the network. Where a start continues is tested in resume.test.ts.
-vi.mock('../../../../src/engine/replication/fetch/state-sources.js', () => ({
+vi.mock('../../../../src/engine/replication/fetch/state-sources.ts', () => ({
   findRoots: (network: Fakes) => network.findRoots()
 }))
-vi.mock('../../../../src/engine/replication/fetch/state-copy.js', () => ({
+vi.mock('../../../../src/engine/replication/fetch/state-copy.ts', () => ({
   async copyState(root: Hash, { network }: { network: Fakes }) {
     if (!(await network.copyState(root))) throw new Error('no peer has the state')
   }
 }))
-vi.mock('../../../../src/engine/replication/execution/resume.js', () => ({
+vi.mock('../../../../src/engine/replication/execution/resume.ts', () => ({
   findUncommittedRun: vi.fn(() => null),
   commitIfAgreed: () => {},
   findFirstToExecute: () => null

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { type Job, type Ledger, limits } from '../../../../src/sdk/node/api.js'
-import { IS_LONG } from '../../../helpers/long.js'
-import { type Harm, JobNetwork, START } from '../../../unit/engine/replication/jobs/job-network.js'
+import { type Job, type Ledger, limits } from '../../../../src/sdk/node/api.ts'
+import { IS_LONG } from '../../../helpers/long.ts'
+import { type Harm, JobNetwork, START } from '../../../unit/engine/replication/jobs/job-network.ts'
 
 const HARMS: Harm[] = ['hangs', 'crashes', 'differs']
 const FAILURES = {

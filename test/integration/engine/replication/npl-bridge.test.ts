@@ -1,8 +1,8 @@
 import { pino } from 'pino'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { decodeNplPayload, decodeSignedNpl } from '../../../../src/base/codec/index.js'
-import { createKeyPair, Signer } from '../../../../src/base/crypto/index.js'
-import { NplBridge } from '../../../../src/engine/replication/execution/npl-bridge.js'
+import { decodeNplPayload, decodeSignedNpl } from '../../../../src/base/codec/index.ts'
+import { createKeyPair, Signer } from '../../../../src/base/crypto/index.ts'
+import { NplBridge } from '../../../../src/engine/replication/execution/npl-bridge.ts'
 
 const networkId = 'ab'.repeat(32)
 const lclOf = (seq: number): string => seq.toString(16).padStart(64, '0')

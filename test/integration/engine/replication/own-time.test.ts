@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { type Charge, LoadShedder } from '../../../../src/engine/mempool/load-shedder.js'
-import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.js'
-import type { PendingInput } from '../../../../src/engine/mempool/types.js'
+import { type Charge, LoadShedder } from '../../../../src/engine/mempool/load-shedder.ts'
+import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.ts'
+import type { PendingInput } from '../../../../src/engine/mempool/types.ts'
 
 const VALIDATORS = 4
 const CONTENT = Buffer.of(1)

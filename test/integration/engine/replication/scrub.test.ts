@@ -2,19 +2,19 @@ import { cp } from 'node:fs/promises'
 import { ClassicLevel } from 'classic-level'
 import { pino } from 'pino'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest'
-import { encodeLedgerRecord, encodeOutputList, parseLedgerRecord } from '../../../../src/base/codec/index.js'
-import type { ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.js'
-import { serve } from '../../../../src/engine/replication/fetch/services.js'
-import { Scrub } from '../../../../src/engine/replication/history/scrub.js'
-import { serveJoining } from '../../../../src/governance/join/join-services.js'
-import type { Network, RequestHandler } from '../../../../src/network/index.js'
-import { verifyChain } from '../../../../src/storage/ledger/index.js'
-import { KEYS } from '../../../../src/storage/ledger/keys.js'
-import { LedgerStore } from '../../../../src/storage/ledger/store.js'
-import { useCachedVerification } from '../../../helpers/cached-verification.js'
-import { useInlineReads } from '../../../helpers/inline-reads.js'
-import { log, makeDir } from '../../../unit/storage/ledger/chain.js'
-import { fillStore, makeChangingChain, type Step } from '../../../unit/storage/ledger/changing-chain.js'
+import { encodeLedgerRecord, encodeOutputList, parseLedgerRecord } from '../../../../src/base/codec/index.ts'
+import type { ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.ts'
+import { serve } from '../../../../src/engine/replication/fetch/services.ts'
+import { Scrub } from '../../../../src/engine/replication/history/scrub.ts'
+import { serveJoining } from '../../../../src/governance/join/join-services.ts'
+import type { Network, RequestHandler } from '../../../../src/network/index.ts'
+import { verifyChain } from '../../../../src/storage/ledger/index.ts'
+import { KEYS } from '../../../../src/storage/ledger/keys.ts'
+import { LedgerStore } from '../../../../src/storage/ledger/store.ts'
+import { useCachedVerification } from '../../../helpers/cached-verification.ts'
+import { useInlineReads } from '../../../helpers/inline-reads.ts'
+import { log, makeDir } from '../../../unit/storage/ledger/chain.ts'
+import { fillStore, makeChangingChain, type Step } from '../../../unit/storage/ledger/changing-chain.ts'
 
 useCachedVerification()
 
@@ -22,7 +22,7 @@ vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 })
 useInlineReads()
 
 // The scrub pauses for seconds to spare a running node. These tests check what it repairs, so its pauses are shortened.
-vi.mock(import('../../../../src/base/util/pause.js'), async (original) => {
+vi.mock(import('../../../../src/base/util/pause.ts'), async (original) => {
   const { pause, ...others } = await original()
   return { ...others, pause: (ms: number, signal: AbortSignal) => pause(ms / 10, signal) }
 })

@@ -2,16 +2,16 @@ import fs from 'node:fs'
 import path from 'node:path'
 import { pino } from 'pino'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { StateRepair, type StateRepairOptions } from '../../../../src/engine/replication/execution/state-repair.js'
-import { StateScrub } from '../../../../src/engine/replication/execution/state-scrub.js'
-import { describeDiverged, examineState } from '../../../../src/operator/diagnosis/state.js'
-import type { NodeView } from '../../../../src/operator/node-view.js'
-import { BLOCK_BYTES, hashState } from '../../../../src/storage/state/index.js'
-import { DISK_DIR, makeBytes, Sandbox } from '../../../unit/storage/state/helpers.js'
+import { StateRepair, type StateRepairOptions } from '../../../../src/engine/replication/execution/state-repair.ts'
+import { StateScrub } from '../../../../src/engine/replication/execution/state-scrub.ts'
+import { describeDiverged, examineState } from '../../../../src/operator/diagnosis/state.ts'
+import type { NodeView } from '../../../../src/operator/node-view.ts'
+import { BLOCK_BYTES, hashState } from '../../../../src/storage/state/index.ts'
+import { DISK_DIR, makeBytes, Sandbox } from '../../../unit/storage/state/helpers.ts'
 
 // Only the day between two passes is kept.
-vi.mock('../../../../src/base/util/pause.js', async (original) => {
-  const { pause, ...others } = await original<typeof import('../../../../src/base/util/pause.js')>()
+vi.mock('../../../../src/base/util/pause.ts', async (original) => {
+  const { pause, ...others } = await original<typeof import('../../../../src/base/util/pause.ts')>()
   return { ...others, pause: (ms: number, signal: AbortSignal) => pause(ms > 3_600_000 ? ms : 0, signal) }
 })
 vi.setConfig({ testTimeout: 60_000 })

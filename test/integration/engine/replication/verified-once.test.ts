@@ -1,19 +1,19 @@
 import { expect, it, vi } from 'vitest'
-import { EMPTY_OUTPUTS_ROOT } from '../../../../src/base/codec/index.js'
-import * as crypto from '../../../../src/base/crypto/keys.js'
-import { loadSodium } from '../../../../src/base/crypto/sodium.js'
-import { dedupLogAt } from '../../../../src/consensus/dedup-log.js'
-import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.js'
-import { openProposal } from '../../../../src/engine/replication/driver/proposal-parts.js'
-import { ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.js'
-import { BatchIntake } from '../../../../src/engine/replication/inputs/batch-intake.js'
-import { RequestService } from '../../../../src/users/requests/service/request-service.js'
-import type { Submission } from '../../../../src/users/requests/types.js'
-import { log, makeSigner } from '../../../unit/engine/replication/forwarding/helpers.js'
-import { NETWORK_ID as networkId } from '../../../unit/users/helpers.js'
-import { faultOf, NOW_MS, signedAsk, startHttp } from '../../../unit/users/http/helpers.js'
+import { EMPTY_OUTPUTS_ROOT } from '../../../../src/base/codec/index.ts'
+import * as crypto from '../../../../src/base/crypto/keys.ts'
+import { loadSodium } from '../../../../src/base/crypto/sodium.ts'
+import { dedupLogAt } from '../../../../src/consensus/dedup-log.ts'
+import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.ts'
+import { openProposal } from '../../../../src/engine/replication/driver/proposal-parts.ts'
+import { ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.ts'
+import { BatchIntake } from '../../../../src/engine/replication/inputs/batch-intake.ts'
+import { RequestService } from '../../../../src/users/requests/service/request-service.ts'
+import type { Submission } from '../../../../src/users/requests/types.ts'
+import { log, makeSigner } from '../../../unit/engine/replication/forwarding/helpers.ts'
+import { NETWORK_ID as networkId } from '../../../unit/users/helpers.ts'
+import { faultOf, NOW_MS, signedAsk, startHttp } from '../../../unit/users/http/helpers.ts'
 
-vi.mock('../../../../src/base/crypto/keys.js', { spy: true })
+vi.mock('../../../../src/base/crypto/keys.ts', { spy: true })
 
 const ZERO = '00'.repeat(32)
 const result = { status: 'ok', stateRoot: ZERO, outputsRoot: EMPTY_OUTPUTS_ROOT, configHash: ZERO } as const

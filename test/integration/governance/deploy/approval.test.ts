@@ -1,14 +1,14 @@
 import { chmodSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, vi } from 'vitest'
-import { WIRE } from '../../../../src/base/model/wire.js'
-import { contractPaths } from '../../../../src/config/index.js'
-import { ORIGINAL_PROGRAM } from '../../../../src/consensus/approvals.js'
-import { ProgramStore } from '../../../../src/governance/deploy/store.js'
-import { manifestHash } from '../../../../src/governance/programs/manifest.js'
-import { prepareApproval } from '../../../../src/operator/deploys.js'
-import type { NodeView } from '../../../../src/operator/node-view.js'
-import { makeTempDir } from '../../../helpers/cluster.js'
+import { WIRE } from '../../../../src/base/model/wire.ts'
+import { contractPaths } from '../../../../src/config/index.ts'
+import { ORIGINAL_PROGRAM } from '../../../../src/consensus/approvals.ts'
+import { ProgramStore } from '../../../../src/governance/deploy/store.ts'
+import { manifestHash } from '../../../../src/governance/programs/manifest.ts'
+import { prepareApproval } from '../../../../src/operator/deploys.ts'
+import type { NodeView } from '../../../../src/operator/node-view.ts'
+import { makeTempDir } from '../../../helpers/cluster.ts'
 
 // Root passes every check of permissions, so the owner's bits are applied here.
 vi.mock('node:fs/promises', async (original) => {

@@ -1,13 +1,13 @@
 import { cpSync, existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { checkLibraries, isOldLibrary } from '../../../../src/base/compat/old-libraries.js'
-import { listFilesBelow } from '../../../../src/base/util/file-texts.js'
-import { PACKAGE_DIR } from '../../../../src/base/util/package.js'
-import { callCli } from '../../../helpers/call-cli.js'
-import { makeTempDir } from '../../../helpers/cluster.js'
-import { listReleases, unpackRelease } from '../../../helpers/release.js'
-import { writeTree } from '../../../helpers/trees.js'
+import { checkLibraries, isOldLibrary } from '../../../../src/base/compat/old-libraries.ts'
+import { listFilesBelow } from '../../../../src/base/util/file-texts.ts'
+import { PACKAGE_DIR } from '../../../../src/base/util/package.ts'
+import { callCli } from '../../../helpers/call-cli.ts'
+import { makeTempDir } from '../../../helpers/cluster.ts'
+import { listReleases, unpackRelease } from '../../../helpers/release.ts'
+import { writeTree } from '../../../helpers/trees.ts'
 
 const LIBRARIES = ['dist/sdk/contract.js', 'dist/sdk/hp_contract.py', 'dist/sdk/hp.go']
 

@@ -3,9 +3,9 @@ import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import * as pb from '../../../../src/base/codec/pb/join.js'
-import { blake3Hex } from '../../../../src/base/crypto/index.js'
-import { createContractDir, loadConfig, type NodeConfig } from '../../../../src/config/index.js'
+import * as pb from '../../../../src/base/codec/pb/join.ts'
+import { blake3Hex } from '../../../../src/base/crypto/index.ts'
+import { createContractDir, loadConfig, type NodeConfig } from '../../../../src/config/index.ts'
 import {
   CONTRACT_BYTES_MAX,
   CONTRACT_FILES_MAX,
@@ -15,8 +15,8 @@ import {
   linkEntry,
   manifestHash,
   PIECE_BYTES
-} from '../../../../src/governance/programs/manifest.js'
-import { readManifest, readPiece } from '../../../../src/governance/programs/published.js'
+} from '../../../../src/governance/programs/manifest.ts'
+import { readManifest, readPiece } from '../../../../src/governance/programs/published.ts'
 
 const file = (path: string, bytes = 1) => ({ path, bytes, executable: false, hash: '01'.repeat(32) })
 const manifest = (...files: ReturnType<typeof file>[]): ContractManifest => ({ binary: 'bin/x', args: ['a b'], files })

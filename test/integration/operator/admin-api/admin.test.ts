@@ -7,8 +7,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { acquireNodeLock, readNodePid } from '../../../../src/base/system/directory-lock.js'
-import type { Send } from '../../../../src/base/util/send.js'
+import { acquireNodeLock, readNodePid } from '../../../../src/base/system/directory-lock.ts'
+import type { Send } from '../../../../src/base/util/send.ts'
 import {
   AdminError,
   type AdminServer,
@@ -18,10 +18,10 @@ import {
   adminRequest,
   adminStreamFile,
   createAdminServer
-} from '../../../../src/operator/admin-api/index.js'
-import { QUERY_SECONDS } from '../../../../src/operator/admin-api/query.js'
-import { throughLink } from '../../../../src/operator/admin-api/socket-path.js'
-import { CONFIG, createFakeSource, HASH, STATUS, TIP, UNL } from '../../../unit/operator/admin-api/fake-source.js'
+} from '../../../../src/operator/admin-api/index.ts'
+import { QUERY_SECONDS } from '../../../../src/operator/admin-api/query.ts'
+import { throughLink } from '../../../../src/operator/admin-api/socket-path.ts'
+import { CONFIG, createFakeSource, HASH, STATUS, TIP, UNL } from '../../../unit/operator/admin-api/fake-source.ts'
 
 // Processes are started here, which takes its time on a busy machine.
 vi.setConfig({ testTimeout: 60_000 })

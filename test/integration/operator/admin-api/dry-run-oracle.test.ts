@@ -5,10 +5,10 @@ import fs from 'node:fs'
 import { join } from 'node:path'
 import initSqlite, { type Database } from '@sqlite.org/sqlite-wasm'
 import { expect, it } from 'vitest'
-import type { DataChange } from '../../../../src/operator/query/changes.js'
-import { readFromProcess } from '../../../../src/operator/query-process.js'
-import { makeTempDir } from '../../../helpers/cluster.js'
-import { FIRST_SEED, IS_LONG } from '../../../helpers/long.js'
+import type { DataChange } from '../../../../src/operator/query/changes.ts'
+import { readFromProcess } from '../../../../src/operator/query-process.ts'
+import { makeTempDir } from '../../../helpers/cluster.ts'
+import { FIRST_SEED, IS_LONG } from '../../../helpers/long.ts'
 
 const sqlite = await initSqlite()
 // The library would print each statement that breaks a constraint.

@@ -2,13 +2,13 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { describeDataChange, needsBackup } from '../../../../src/base/util/data-change-words.js'
-import type { DataChange } from '../../../../src/operator/query/changes.js'
-import { readFromProcess } from '../../../../src/operator/query-process.js'
-import { Jobs } from '../../../../src/sdk/node/jobs.js'
-import { Tree } from '../../../../src/sdk/node/tree.js'
-import { makeTempDir } from '../../../helpers/cluster.js'
-import { writeTree } from '../../../helpers/trees.js'
+import { describeDataChange, needsBackup } from '../../../../src/base/util/data-change-words.ts'
+import type { DataChange } from '../../../../src/operator/query/changes.ts'
+import { readFromProcess } from '../../../../src/operator/query-process.ts'
+import { Jobs } from '../../../../src/sdk/node/jobs.ts'
+import { Tree } from '../../../../src/sdk/node/tree.ts'
+import { makeTempDir } from '../../../helpers/cluster.ts'
+import { writeTree } from '../../../helpers/trees.ts'
 
 async function compare(dir: string): Promise<string[]> {
   const [old, now] = ['before', 'after'].map((side) => {

@@ -1,8 +1,8 @@
 import initSqlite from '@sqlite.org/sqlite-wasm'
 import { expect, it } from 'vitest'
-import { describeDataChange } from '../../../../src/base/util/data-change-words.js'
-import { compareSchemas } from '../../../../src/operator/query/schema-changes.js'
-import { compareTables, type TableChange } from '../../../../src/operator/query/table-changes.js'
+import { describeDataChange } from '../../../../src/base/util/data-change-words.ts'
+import { compareSchemas } from '../../../../src/operator/query/schema-changes.ts'
+import { compareTables, type TableChange } from '../../../../src/operator/query/table-changes.ts'
 
 const sqlite = await initSqlite()
 

@@ -19,11 +19,11 @@ import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { genesisLedger, outputsRootOf } from '../../../../src/base/codec/index.js'
-import { blake3, createKeyPair } from '../../../../src/base/crypto/index.js'
-import type { Genesis, Hash } from '../../../../src/base/model/index.js'
-import { WEBHOOKS_META } from '../../../../src/base/model/webhook.js'
-import { inDraftFolder } from '../../../../src/base/system/drafts.js'
+import { genesisLedger, outputsRootOf } from '../../../../src/base/codec/index.ts'
+import { blake3, createKeyPair } from '../../../../src/base/crypto/index.ts'
+import type { Genesis, Hash } from '../../../../src/base/model/index.ts'
+import { WEBHOOKS_META } from '../../../../src/base/model/webhook.ts'
+import { inDraftFolder } from '../../../../src/base/system/drafts.ts'
 import {
   contractPaths,
   createContractDir,
@@ -31,14 +31,14 @@ import {
   parseConfigText,
   readConfigText,
   writeConfig
-} from '../../../../src/config/index.js'
-import { withLedgerStore } from '../../../../src/engine/replication/stopped.js'
-import { Approvals } from '../../../../src/governance/approvals.js'
-import { isProgramWhole } from '../../../../src/governance/deploy/store.js'
-import { GuestLists } from '../../../../src/governance/join/guest-lists.js'
-import { ArchiveWriter, writeArchive } from '../../../../src/operator/backup/archive.js'
-import { backUp } from '../../../../src/operator/backup/back-up.js'
-import { BACKUP_FRAMES, PIECE_BYTES_MAX } from '../../../../src/operator/backup/entries.js'
+} from '../../../../src/config/index.ts'
+import { withLedgerStore } from '../../../../src/engine/replication/stopped.ts'
+import { Approvals } from '../../../../src/governance/approvals.ts'
+import { isProgramWhole } from '../../../../src/governance/deploy/store.ts'
+import { GuestLists } from '../../../../src/governance/join/guest-lists.ts'
+import { ArchiveWriter, writeArchive } from '../../../../src/operator/backup/archive.ts'
+import { backUp } from '../../../../src/operator/backup/back-up.ts'
+import { BACKUP_FRAMES, PIECE_BYTES_MAX } from '../../../../src/operator/backup/entries.ts'
 import {
   ArchiveError,
   type BackupParts,
@@ -48,16 +48,16 @@ import {
   restoreBackup,
   verifyExport,
   writeBackup
-} from '../../../../src/operator/backup/index.js'
-import { encodeLinkRecord, type LedgerLink, verifyChain, verifyKept } from '../../../../src/storage/ledger/index.js'
-import { RESTORED_META } from '../../../../src/storage/ledger/restored.js'
-import { LedgerStore } from '../../../../src/storage/ledger/store.js'
-import { StateStore } from '../../../../src/storage/state/store.js'
-import { needs } from '../../../helpers/needs.js'
-import { waitUntil } from '../../../helpers/wait.js'
-import { callCli, finishCli, startCli } from '../../../unit/cli/run-cli.js'
-import { outputsOf } from '../../../unit/engine/replication/execution-rig.js'
-import { certify, input, log, makeConfig, makeLedger, USERS } from '../../../unit/storage/ledger/chain.js'
+} from '../../../../src/operator/backup/index.ts'
+import { encodeLinkRecord, type LedgerLink, verifyChain, verifyKept } from '../../../../src/storage/ledger/index.ts'
+import { RESTORED_META } from '../../../../src/storage/ledger/restored.ts'
+import { LedgerStore } from '../../../../src/storage/ledger/store.ts'
+import { StateStore } from '../../../../src/storage/state/store.ts'
+import { needs } from '../../../helpers/needs.ts'
+import { waitUntil } from '../../../helpers/wait.ts'
+import { callCli, finishCli, startCli } from '../../../unit/cli/run-cli.ts'
+import { outputsOf } from '../../../unit/engine/replication/execution-rig.ts'
+import { certify, input, log, makeConfig, makeLedger, USERS } from '../../../unit/storage/ledger/chain.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 60_000 })
 

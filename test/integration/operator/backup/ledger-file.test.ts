@@ -2,16 +2,16 @@ import { readdir, readFile, stat, symlink, truncate, writeFile } from 'node:fs/p
 import { join } from 'node:path'
 import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { encodeGenesis, encodeLedgerRecord, encodeOutputList } from '../../../../src/base/codec/index.js'
-import { blake3 } from '../../../../src/base/crypto/index.js'
-import { ArchiveReader, writeArchive } from '../../../../src/operator/backup/archive.js'
-import { ArchiveError, exportLedgers, importLedgers, verifyExport } from '../../../../src/operator/backup/index.js'
-import { LEDGER_FRAMES } from '../../../../src/operator/backup/ledger-frames.js'
-import { verifyChain } from '../../../../src/storage/ledger/index.js'
-import { LedgerStore } from '../../../../src/storage/ledger/store.js'
-import { useCachedVerification } from '../../../helpers/cached-verification.js'
-import { useInlineReads } from '../../../helpers/inline-reads.js'
-import { certify, GENESIS, log, makeDir, makeLedger, SIGNERS, ZERO } from '../../../unit/storage/ledger/chain.js'
+import { encodeGenesis, encodeLedgerRecord, encodeOutputList } from '../../../../src/base/codec/index.ts'
+import { blake3 } from '../../../../src/base/crypto/index.ts'
+import { ArchiveReader, writeArchive } from '../../../../src/operator/backup/archive.ts'
+import { ArchiveError, exportLedgers, importLedgers, verifyExport } from '../../../../src/operator/backup/index.ts'
+import { LEDGER_FRAMES } from '../../../../src/operator/backup/ledger-frames.ts'
+import { verifyChain } from '../../../../src/storage/ledger/index.ts'
+import { LedgerStore } from '../../../../src/storage/ledger/store.ts'
+import { useCachedVerification } from '../../../helpers/cached-verification.ts'
+import { useInlineReads } from '../../../helpers/inline-reads.ts'
+import { certify, GENESIS, log, makeDir, makeLedger, SIGNERS, ZERO } from '../../../unit/storage/ledger/chain.ts'
 import {
   appendAll,
   collect,
@@ -20,7 +20,7 @@ import {
   makeChangingChain,
   milestonesOf,
   type Step
-} from '../../../unit/storage/ledger/changing-chain.js'
+} from '../../../unit/storage/ledger/changing-chain.ts'
 
 useCachedVerification()
 

@@ -5,9 +5,9 @@ import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { backUp, restoreBackup } from '../../../../src/operator/backup/index.js'
-import { needs } from '../../../helpers/needs.js'
-import { type OpenNode, openNewNode } from './stopped-node.js'
+import { backUp, restoreBackup } from '../../../../src/operator/backup/index.ts'
+import { needs } from '../../../helpers/needs.ts'
+import { type OpenNode, openNewNode } from './stopped-node.ts'
 
 let root: string
 let node: OpenNode

@@ -5,12 +5,12 @@ import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { generateIdentity, identityToRecipient } from 'age-encryption'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { contractPaths } from '../../../../src/config/index.js'
-import type { BackupOrder } from '../../../../src/operator/backup/back-up.js'
-import { backUp, readBackupStatus } from '../../../../src/operator/backup/index.js'
-import { backUpToRepository, type Repository, type Snapshot } from '../../../../src/operator/backup/snapshots.js'
-import { Random } from '../../../sim/random.js'
-import { type OpenNode, openNewNode } from './stopped-node.js'
+import { contractPaths } from '../../../../src/config/index.ts'
+import type { BackupOrder } from '../../../../src/operator/backup/back-up.ts'
+import { backUp, readBackupStatus } from '../../../../src/operator/backup/index.ts'
+import { backUpToRepository, type Repository, type Snapshot } from '../../../../src/operator/backup/snapshots.ts'
+import { Random } from '../../../sim/random.ts'
+import { type OpenNode, openNewNode } from './stopped-node.ts'
 
 const KEEP = 3
 const FAULTS = ['down', 'truncates', 'truncates and dies', 'unreadable', 'file truncated'] as const

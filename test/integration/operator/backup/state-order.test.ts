@@ -1,9 +1,9 @@
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { backUp, restoreBackup } from '../../../../src/operator/backup/index.js'
-import { makeDir } from '../../../unit/contract/helpers.js'
-import { openNewNode } from './stopped-node.js'
+import { backUp, restoreBackup } from '../../../../src/operator/backup/index.ts'
+import { makeDir } from '../../../unit/contract/helpers.ts'
+import { openNewNode } from './stopped-node.ts'
 
 it("writes the state's files oldest first, across folders, so that new ones do not scatter", async () => {
   const root = makeDir()

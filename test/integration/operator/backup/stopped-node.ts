@@ -2,10 +2,10 @@ import { randomBytes } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { pino } from 'pino'
-import { contractPaths, createContractDir, loadConfig } from '../../../../src/config/index.js'
-import { createGenesis } from '../../../../src/engine/peers/genesis.js'
-import { LedgerStore } from '../../../../src/storage/ledger/store.js'
-import { StateStore } from '../../../../src/storage/state/store.js'
+import { contractPaths, createContractDir, loadConfig } from '../../../../src/config/index.ts'
+import { createGenesis } from '../../../../src/engine/peers/genesis.ts'
+import { LedgerStore } from '../../../../src/storage/ledger/store.ts'
+import { StateStore } from '../../../../src/storage/state/store.ts'
 
 export type OpenNode = { dir: string; ledgers: LedgerStore; state: StateStore }
 

@@ -6,22 +6,22 @@ import { join } from 'node:path'
 import { PassThrough, Readable } from 'node:stream'
 import { generateIdentity, identityToRecipient } from 'age-encryption'
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
-import { type Send, sendTo } from '../../../../src/base/util/send.js'
-import { orderArchive } from '../../../../src/cli/operator/order-archive.js'
-import { receiveFile, streamFile } from '../../../../src/operator/admin-api/file-stream.js'
-import { adminSocketPath } from '../../../../src/operator/admin-api/index.js'
-import { closeServer } from '../../../../src/operator/admin-api/server.js'
-import { shortSocketPath } from '../../../../src/operator/admin-api/socket-path.js'
+import { type Send, sendTo } from '../../../../src/base/util/send.ts'
+import { orderArchive } from '../../../../src/cli/operator/order-archive.ts'
+import { receiveFile, streamFile } from '../../../../src/operator/admin-api/file-stream.ts'
+import { adminSocketPath } from '../../../../src/operator/admin-api/index.ts'
+import { closeServer } from '../../../../src/operator/admin-api/server.ts'
+import { shortSocketPath } from '../../../../src/operator/admin-api/socket-path.ts'
 import {
   backUp,
   exportLedgers,
   readBackupStatus,
   restoreBackup,
   verifyExport
-} from '../../../../src/operator/backup/index.js'
-import { extractState } from '../../../../src/operator/backup/stored-state.js'
-import { quickDir } from '../../../helpers/quick-dir.js'
-import { type OpenNode, openNewNode } from './stopped-node.js'
+} from '../../../../src/operator/backup/index.ts'
+import { extractState } from '../../../../src/operator/backup/stored-state.ts'
+import { quickDir } from '../../../helpers/quick-dir.ts'
+import { type OpenNode, openNewNode } from './stopped-node.ts'
 
 const NEVER = new AbortController().signal
 

@@ -1,10 +1,10 @@
 /** Real processes stand in for restic, and the clock is virtual. */
 import { existsSync } from 'node:fs'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { isAlive } from '../../../../src/adapters/machine.js'
-import { STALL } from '../../../../src/operator/backup/stall.js'
-import { collect, streamTool } from '../../../../src/operator/backup/tool.js'
-import { needs } from '../../../helpers/needs.js'
+import { isAlive } from '../../../../src/adapters/machine.ts'
+import { STALL } from '../../../../src/operator/backup/stall.ts'
+import { collect, streamTool } from '../../../../src/operator/backup/tool.ts'
+import { needs } from '../../../helpers/needs.ts'
 
 /** The script runs in a child of the tool, as under a wrapper. */
 async function start(script: string, signal?: AbortSignal) {

@@ -4,22 +4,22 @@ import { mkdir, readdir, readFile, rename, rm, truncate, writeFile } from 'node:
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { configHashOf } from '../../../../src/base/codec/index.js'
-import { genesisFileOf } from '../../../../src/storage/ledger/genesis-file.js'
-import { LedgerStoreError, verifyChain } from '../../../../src/storage/ledger/index.js'
-import { LedgerStore } from '../../../../src/storage/ledger/store.js'
-import { useBundledScript } from '../../../helpers/bundled-script.js'
-import { useCachedVerification } from '../../../helpers/cached-verification.js'
-import { useInlineReads } from '../../../helpers/inline-reads.js'
-import { IS_LONG } from '../../../helpers/long.js'
-import { GENESIS, log, makeDir } from '../../../unit/storage/ledger/chain.js'
+import { configHashOf } from '../../../../src/base/codec/index.ts'
+import { genesisFileOf } from '../../../../src/storage/ledger/genesis-file.ts'
+import { LedgerStoreError, verifyChain } from '../../../../src/storage/ledger/index.ts'
+import { LedgerStore } from '../../../../src/storage/ledger/store.ts'
+import { useBundledScript } from '../../../helpers/bundled-script.ts'
+import { useCachedVerification } from '../../../helpers/cached-verification.ts'
+import { useInlineReads } from '../../../helpers/inline-reads.ts'
+import { IS_LONG } from '../../../helpers/long.ts'
+import { GENESIS, log, makeDir } from '../../../unit/storage/ledger/chain.ts'
 import {
   appendAll,
   fillStore,
   makeChangingChain,
   milestonesOf,
   type Step
-} from '../../../unit/storage/ledger/changing-chain.js'
+} from '../../../unit/storage/ledger/changing-chain.ts'
 
 useCachedVerification()
 

@@ -1,11 +1,11 @@
 import { Key } from 'interface-datastore'
 import { pino } from 'pino'
 import { afterEach, expect, it, vi } from 'vitest'
-import { syncDir } from '../../../../src/base/util/durable-file.js'
-import { LedgerDb } from '../../../../src/storage/ledger/leveldb/db.js'
-import { makeTempDir } from '../../../helpers/cluster.js'
+import { syncDir } from '../../../../src/base/util/durable-file.ts'
+import { LedgerDb } from '../../../../src/storage/ledger/leveldb/db.ts'
+import { makeTempDir } from '../../../helpers/cluster.ts'
 
-vi.mock('../../../../src/base/util/durable-file.js', { spy: true })
+vi.mock('../../../../src/base/util/durable-file.ts', { spy: true })
 afterEach(() => vi.restoreAllMocks())
 
 it("empties a Mac's drive cache for each synced write, and fails the write if it cannot", async () => {

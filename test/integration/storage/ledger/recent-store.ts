@@ -1,8 +1,8 @@
 import { onTestFinished } from 'vitest'
-import type { History } from '../../../../src/base/model/history.js'
-import { LedgerStore } from '../../../../src/storage/ledger/store.js'
-import { GENESIS, log, makeDir } from '../../../unit/storage/ledger/chain.js'
-import { appendAll, milestonesOf, type Step } from '../../../unit/storage/ledger/changing-chain.js'
+import type { History } from '../../../../src/base/model/history.ts'
+import { LedgerStore } from '../../../../src/storage/ledger/store.ts'
+import { GENESIS, log, makeDir } from '../../../unit/storage/ledger/chain.ts'
+import { appendAll, milestonesOf, type Step } from '../../../unit/storage/ledger/changing-chain.ts'
 
 export async function openAt(path: string, history: History = 'full'): Promise<LedgerStore> {
   const store = await LedgerStore.open(path, { log, history })

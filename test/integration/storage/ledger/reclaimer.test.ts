@@ -2,12 +2,12 @@ import { randomBytes } from 'node:crypto'
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { verifyChain } from '../../../../src/storage/ledger/index.js'
-import { LedgerDb } from '../../../../src/storage/ledger/leveldb/db.js'
-import { Reclaimer } from '../../../../src/storage/ledger/reclaimer.js'
-import { LedgerStore } from '../../../../src/storage/ledger/store.js'
-import { useCachedVerification } from '../../../helpers/cached-verification.js'
-import { type Content, certify, GENESIS, log, makeDir, makeLedger, USERS } from '../../../unit/storage/ledger/chain.js'
+import { verifyChain } from '../../../../src/storage/ledger/index.ts'
+import { LedgerDb } from '../../../../src/storage/ledger/leveldb/db.ts'
+import { Reclaimer } from '../../../../src/storage/ledger/reclaimer.ts'
+import { LedgerStore } from '../../../../src/storage/ledger/store.ts'
+import { useCachedVerification } from '../../../helpers/cached-verification.ts'
+import { type Content, certify, GENESIS, log, makeDir, makeLedger, USERS } from '../../../unit/storage/ledger/chain.ts'
 
 useCachedVerification()
 

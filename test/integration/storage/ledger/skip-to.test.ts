@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { listLedgers, searchLedgers, showLedger } from '../../../../src/operator/ledger-reads.js'
-import { verifyChain, verifyKept } from '../../../../src/storage/ledger/index.js'
-import { LedgerStore } from '../../../../src/storage/ledger/store.js'
-import type { LedgerSummary } from '../../../../src/storage/ledger/views.js'
+import { listLedgers, searchLedgers, showLedger } from '../../../../src/operator/ledger-reads.ts'
+import { verifyChain, verifyKept } from '../../../../src/storage/ledger/index.ts'
+import { LedgerStore } from '../../../../src/storage/ledger/store.ts'
+import type { LedgerSummary } from '../../../../src/storage/ledger/views.ts'
 import {
   certify,
   GENESIS,
@@ -13,7 +13,7 @@ import {
   SIGNERS,
   USERS,
   ZERO
-} from '../../../unit/storage/ledger/chain.js'
+} from '../../../unit/storage/ledger/chain.ts'
 
 const FIVE = SIGNERS.slice(2)
 

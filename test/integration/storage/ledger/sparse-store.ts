@@ -1,7 +1,7 @@
-import { outputsRootOf } from '../../../../src/base/codec/index.js'
-import type { Certificate, Ledger } from '../../../../src/base/model/index.js'
-import { openStore, outputsOf, USER } from '../../../unit/engine/replication/execution-rig.js'
-import { certify, input, makeLedger, ZERO } from '../../../unit/storage/ledger/chain.js'
+import { outputsRootOf } from '../../../../src/base/codec/index.ts'
+import type { Certificate, Ledger } from '../../../../src/base/model/index.ts'
+import { openStore, outputsOf, USER } from '../../../unit/engine/replication/execution-rig.ts'
+import { certify, input, makeLedger, ZERO } from '../../../unit/storage/ledger/chain.ts'
 
 /** A chain in which only the `busy` ledgers have an input and an output. Returns a function that makes a store of it. */
 export function sparseChain(length: number, busy: number[]) {

@@ -1,15 +1,15 @@
 import { ClassicLevel } from 'classic-level'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { encodeLedgerRecord, ledgerHashOf } from '../../../../src/base/codec/index.js'
-import type { Signer } from '../../../../src/base/crypto/index.js'
-import type { LedgerHeader } from '../../../../src/base/model/index.js'
-import { encodeLinkRecord, KEPT_MIN, verifyChain } from '../../../../src/storage/ledger/index.js'
-import { KEYS } from '../../../../src/storage/ledger/keys.js'
-import type { Start } from '../../../../src/storage/ledger/start-from.js'
-import { LedgerStore } from '../../../../src/storage/ledger/store.js'
-import { useCachedVerification } from '../../../helpers/cached-verification.js'
-import { useInlineReads } from '../../../helpers/inline-reads.js'
-import { certify, GENESIS, log, makeConfig, makeDir, SIGNERS, ZERO } from '../../../unit/storage/ledger/chain.js'
+import { encodeLedgerRecord, ledgerHashOf } from '../../../../src/base/codec/index.ts'
+import type { Signer } from '../../../../src/base/crypto/index.ts'
+import type { LedgerHeader } from '../../../../src/base/model/index.ts'
+import { encodeLinkRecord, KEPT_MIN, verifyChain } from '../../../../src/storage/ledger/index.ts'
+import { KEYS } from '../../../../src/storage/ledger/keys.ts'
+import type { Start } from '../../../../src/storage/ledger/start-from.ts'
+import { LedgerStore } from '../../../../src/storage/ledger/store.ts'
+import { useCachedVerification } from '../../../helpers/cached-verification.ts'
+import { useInlineReads } from '../../../helpers/inline-reads.ts'
+import { certify, GENESIS, log, makeConfig, makeDir, SIGNERS, ZERO } from '../../../unit/storage/ledger/chain.ts'
 import {
   appendAll,
   collect,
@@ -19,7 +19,7 @@ import {
   milestonesOf,
   type Step,
   UNLS
-} from '../../../unit/storage/ledger/changing-chain.js'
+} from '../../../unit/storage/ledger/changing-chain.ts'
 
 useCachedVerification()
 

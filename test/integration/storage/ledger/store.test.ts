@@ -3,11 +3,11 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { configHashOf, encodeGenesis, encodeLedgerRecord } from '../../../../src/base/codec/index.js'
-import type { History } from '../../../../src/base/model/history.js'
-import { encodeLinkRecord, KEPT_FOR_OTHERS, KEPT_MIN, verifyChain } from '../../../../src/storage/ledger/index.js'
-import { LedgerDb } from '../../../../src/storage/ledger/leveldb/db.js'
-import { LedgerStore, type LedgerStoreOptions } from '../../../../src/storage/ledger/store.js'
+import { configHashOf, encodeGenesis, encodeLedgerRecord } from '../../../../src/base/codec/index.ts'
+import type { History } from '../../../../src/base/model/history.ts'
+import { encodeLinkRecord, KEPT_FOR_OTHERS, KEPT_MIN, verifyChain } from '../../../../src/storage/ledger/index.ts'
+import { LedgerDb } from '../../../../src/storage/ledger/leveldb/db.ts'
+import { LedgerStore, type LedgerStoreOptions } from '../../../../src/storage/ledger/store.ts'
 import {
   certify,
   GENESIS,
@@ -20,7 +20,7 @@ import {
   SIGNERS,
   USERS,
   ZERO
-} from '../../../unit/storage/ledger/chain.js'
+} from '../../../unit/storage/ledger/chain.ts'
 
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 })
 

@@ -7,15 +7,15 @@ import {
   encodeOutputList,
   encodeUsersPart,
   ledgerHashOf
-} from '../../../../src/base/codec/index.js'
-import { blake3Hex } from '../../../../src/base/crypto/index.js'
-import type { Certificate, Ledger, LedgerHeader } from '../../../../src/base/model/index.js'
-import { encodeLinkRecord, summary, verifyChain, view } from '../../../../src/storage/ledger/index.js'
-import { encodeSeq, KEYS } from '../../../../src/storage/ledger/keys.js'
-import { checkAfterEarlyEnds } from '../../../../src/storage/ledger/leveldb/early-ends.js'
-import { LedgerStore } from '../../../../src/storage/ledger/store.js'
-import { useCachedVerification } from '../../../helpers/cached-verification.js'
-import { useInlineReads } from '../../../helpers/inline-reads.js'
+} from '../../../../src/base/codec/index.ts'
+import { blake3Hex } from '../../../../src/base/crypto/index.ts'
+import type { Certificate, Ledger, LedgerHeader } from '../../../../src/base/model/index.ts'
+import { encodeLinkRecord, summary, verifyChain, view } from '../../../../src/storage/ledger/index.ts'
+import { encodeSeq, KEYS } from '../../../../src/storage/ledger/keys.ts'
+import { checkAfterEarlyEnds } from '../../../../src/storage/ledger/leveldb/early-ends.ts'
+import { LedgerStore } from '../../../../src/storage/ledger/store.ts'
+import { useCachedVerification } from '../../../helpers/cached-verification.ts'
+import { useInlineReads } from '../../../helpers/inline-reads.ts'
 import {
   type Closed,
   certify,
@@ -29,7 +29,7 @@ import {
   SIGNERS,
   USERS,
   ZERO
-} from '../../../unit/storage/ledger/chain.js'
+} from '../../../unit/storage/ledger/chain.ts'
 
 useCachedVerification()
 

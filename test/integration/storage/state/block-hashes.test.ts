@@ -1,14 +1,14 @@
 import fs from 'node:fs'
 import fc from 'fast-check'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { BLAKE3 } from '../../../../src/base/crypto/blake3-library.js'
-import { type WrittenFile, writeParts } from '../../../../src/base/system/file-writes.js'
-import { type Libc, loadLibc } from '../../../../src/base/system/libc.js'
-import { BLOCK_BYTES } from '../../../../src/storage/state/index.js'
-import { BlockHashes } from '../../../../src/storage/state/tree/block-hashes.js'
-import { NEEDS_LINUX } from '../../../helpers/needs.js'
-import { DISK_DIR, makeBytes, Sandbox } from '../../../unit/storage/state/helpers.js'
-import { naiveLevels, naiveRoot } from '../../../unit/storage/state/naive-root.js'
+import { BLAKE3 } from '../../../../src/base/crypto/blake3-library.ts'
+import { type WrittenFile, writeParts } from '../../../../src/base/system/file-writes.ts'
+import { type Libc, loadLibc } from '../../../../src/base/system/libc.ts'
+import { BLOCK_BYTES } from '../../../../src/storage/state/index.ts'
+import { BlockHashes } from '../../../../src/storage/state/tree/block-hashes.ts'
+import { NEEDS_LINUX } from '../../../helpers/needs.ts'
+import { DISK_DIR, makeBytes, Sandbox } from '../../../unit/storage/state/helpers.ts'
+import { naiveLevels, naiveRoot } from '../../../unit/storage/state/naive-root.ts'
 
 const LIST_BYTES = 1024 * 32
 

@@ -2,9 +2,9 @@ import fs from 'node:fs'
 import path from 'node:path'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { BLOCK_BYTES, type FetchChunks, type StateStore, syncState } from '../../../../src/storage/state/index.js'
-import { IS_LONG } from '../../../helpers/long.js'
-import { listTree, log, makeBytes, quickDir, Sandbox } from '../../../unit/storage/state/helpers.js'
+import { BLOCK_BYTES, type FetchChunks, type StateStore, syncState } from '../../../../src/storage/state/index.ts'
+import { IS_LONG } from '../../../helpers/long.ts'
+import { listTree, log, makeBytes, quickDir, Sandbox } from '../../../unit/storage/state/helpers.ts'
 
 /** As much as goes through the journal: all other files are put together whole. */
 const FIRST_BYTES = 128 * BLOCK_BYTES

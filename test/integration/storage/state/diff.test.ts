@@ -1,19 +1,19 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { blake3Hex } from '../../../../src/base/crypto/index.js'
-import { diffState, EMPTY_ROOT, type FetchChunks, hashState } from '../../../../src/storage/state/index.js'
-import { ROOT_LEVEL } from '../../../../src/storage/state/tree/chunks.js'
-import { NameMap } from '../../../../src/storage/state/tree/name-map.js'
+import { blake3Hex } from '../../../../src/base/crypto/index.ts'
+import { diffState, EMPTY_ROOT, type FetchChunks, hashState } from '../../../../src/storage/state/index.ts'
+import { ROOT_LEVEL } from '../../../../src/storage/state/tree/chunks.ts'
+import { NameMap } from '../../../../src/storage/state/tree/name-map.ts'
 import {
   encodeListing,
   encodeRootChunk,
   NO_BLOCKS,
   rootOf,
   type TreeNode
-} from '../../../../src/storage/state/tree/tree.js'
-import { serveTree } from '../../../unit/storage/state/crash/serve-tree.js'
-import { makeBytes, Sandbox } from '../../../unit/storage/state/helpers.js'
+} from '../../../../src/storage/state/tree/tree.ts'
+import { serveTree } from '../../../unit/storage/state/crash/serve-tree.ts'
+import { makeBytes, Sandbox } from '../../../unit/storage/state/helpers.ts'
 
 describe('comparing states', { timeout: 60_000 }, () => {
   let here: Sandbox

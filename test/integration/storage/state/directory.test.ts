@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { Pacer } from '../../../../src/base/util/pacer.js'
-import { updateDir } from '../../../../src/storage/state/tree/directory.js'
-import { EMPTY_DIR, encodeListing, type TreeNode } from '../../../../src/storage/state/tree/tree.js'
-import { hashContent } from '../../../unit/storage/state/naive-root.js'
+import { Pacer } from '../../../../src/base/util/pacer.ts'
+import { updateDir } from '../../../../src/storage/state/tree/directory.ts'
+import { EMPTY_DIR, encodeListing, type TreeNode } from '../../../../src/storage/state/tree/tree.ts'
+import { hashContent } from '../../../unit/storage/state/naive-root.ts'
 
 /** Sets or removes a run of names. Entries of 1,024 bytes make pages and listings end exactly on a block boundary. */
 const edit = fc.record({

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { StateStore } from '../../../../src/storage/state/store.js'
-import { needs } from '../../../helpers/needs.js'
-import { canMountDisks, fillDisk, mountSmallDisk, releaseDisk } from '../../../helpers/small-disk.js'
+import { StateStore } from '../../../../src/storage/state/store.ts'
+import { needs } from '../../../helpers/needs.ts'
+import { canMountDisks, fillDisk, mountSmallDisk, releaseDisk } from '../../../helpers/small-disk.ts'
 
 const MB = 1024 * 1024
 const DISK_MB = 64

@@ -1,13 +1,13 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import type { ChunkWant, DirNode, StateStore } from '../../../../src/storage/state/index.js'
-import type { HeldBlocks } from '../../../../src/storage/state/serve/held-blocks.js'
+import type { ChunkWant, DirNode, StateStore } from '../../../../src/storage/state/index.ts'
+import type { HeldBlocks } from '../../../../src/storage/state/serve/held-blocks.ts'
 
 const MIB = 1024 * 1024
 const hooks = vi.hoisted(() => ({ onAdd: (): unknown => undefined }))
-vi.mock('../../../../src/storage/state/serve/held-blocks.js', async (original) => {
-  const { HeldBlocks } = (await original()) as typeof import('../../../../src/storage/state/serve/held-blocks.js')
+vi.mock('../../../../src/storage/state/serve/held-blocks.ts', async (original) => {
+  const { HeldBlocks } = (await original()) as typeof import('../../../../src/storage/state/serve/held-blocks.ts')
   return {
     HeldBlocks: class extends HeldBlocks {
       constructor(file: string) {
@@ -21,9 +21,9 @@ vi.mock('../../../../src/storage/state/serve/held-blocks.js', async (original) =
     }
   }
 })
-const { rootOfChunk, rootWant } = await import('../../../../src/storage/state/index.js')
-const { blockCount, blockHash, blockLength } = await import('../../../../src/storage/state/tree/tree.js')
-const { makeBytes, quickDir, Sandbox } = await import('../../../unit/storage/state/helpers.js')
+const { rootOfChunk, rootWant } = await import('../../../../src/storage/state/index.ts')
+const { blockCount, blockHash, blockLength } = await import('../../../../src/storage/state/tree/tree.ts')
+const { makeBytes, quickDir, Sandbox } = await import('../../../unit/storage/state/helpers.ts')
 
 let box: InstanceType<typeof Sandbox>
 let store: StateStore

@@ -1,8 +1,8 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import { expect, it } from 'vitest'
-import { hashState } from '../../../../src/storage/state/index.js'
-import { makeBytes, Sandbox } from '../../../unit/storage/state/helpers.js'
+import { hashState } from '../../../../src/storage/state/index.ts'
+import { makeBytes, Sandbox } from '../../../unit/storage/state/helpers.ts'
 
 const MIB = 1024 * 1024
 const SIZE = 100 * MIB + 4321

@@ -1,10 +1,10 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest'
-import { hashState } from '../../../../src/storage/state/index.js'
-import { HEADER_BYTES } from '../../../../src/storage/state/snapshot/journal-frames.js'
-import { StateStore } from '../../../../src/storage/state/store.js'
-import { log, quickDir, Sandbox } from '../../../unit/storage/state/helpers.js'
+import { hashState } from '../../../../src/storage/state/index.ts'
+import { HEADER_BYTES } from '../../../../src/storage/state/snapshot/journal-frames.ts'
+import { StateStore } from '../../../../src/storage/state/store.ts'
+import { log, quickDir, Sandbox } from '../../../unit/storage/state/helpers.ts'
 
 vi.setConfig({ testTimeout: 120_000 })
 afterEach(() => {

@@ -2,11 +2,11 @@ import fs from 'node:fs'
 import path from 'node:path'
 import fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
-import { SnapshotJournal } from '../../../../src/storage/state/snapshot/journal.js'
-import { StateStore } from '../../../../src/storage/state/store.js'
-import { NEEDS_LINUX } from '../../../helpers/needs.js'
-import { listTree, log, makeBytes, quickDir, Sandbox } from '../../../unit/storage/state/helpers.js'
-import { mutate, mutation } from '../../../unit/storage/state/model.js'
+import { SnapshotJournal } from '../../../../src/storage/state/snapshot/journal.ts'
+import { StateStore } from '../../../../src/storage/state/store.ts'
+import { NEEDS_LINUX } from '../../../helpers/needs.ts'
+import { listTree, log, makeBytes, quickDir, Sandbox } from '../../../unit/storage/state/helpers.ts'
+import { mutate, mutation } from '../../../unit/storage/state/model.ts'
 
 const copyTree = (from: string, to: string) => {
   fs.rmSync(to, { recursive: true, force: true })

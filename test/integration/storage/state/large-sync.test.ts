@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { BLOCK_BYTES, type FetchChunks, type StateStore, syncState } from '../../../../src/storage/state/index.js'
-import { listTree, log, makeBytes, quickDir, Sandbox } from '../../../unit/storage/state/helpers.js'
+import { BLOCK_BYTES, type FetchChunks, type StateStore, syncState } from '../../../../src/storage/state/index.ts'
+import { listTree, log, makeBytes, quickDir, Sandbox } from '../../../unit/storage/state/helpers.ts'
 
 const FILES = 10
 const FILE_BLOCKS = 16

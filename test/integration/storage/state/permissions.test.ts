@@ -2,10 +2,10 @@ import fs from 'node:fs'
 import path from 'node:path'
 import { isMainThread } from 'node:worker_threads'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { ENTRIES_MAX } from '../../../../src/base/util/set-aside.js'
-import type { StateStore } from '../../../../src/storage/state/index.js'
-import { needs } from '../../../helpers/needs.js'
-import { listTree, makeBytes, Sandbox } from '../../../unit/storage/state/helpers.js'
+import { ENTRIES_MAX } from '../../../../src/base/util/set-aside.ts'
+import type { StateStore } from '../../../../src/storage/state/index.ts'
+import { needs } from '../../../helpers/needs.ts'
+import { listTree, makeBytes, Sandbox } from '../../../unit/storage/state/helpers.ts'
 
 /** Any user but root, for whom permissions mean nothing. */
 const NOBODY = 65_534

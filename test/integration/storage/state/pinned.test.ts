@@ -1,13 +1,13 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { BLOCK_BYTES, type PinnedState, type StateStore } from '../../../../src/storage/state/index.js'
-import { findNode } from '../../../../src/storage/state/tree/tree.js'
-import { makeBytes, quickDir, Sandbox } from '../../../unit/storage/state/helpers.js'
+import { BLOCK_BYTES, type PinnedState, type StateStore } from '../../../../src/storage/state/index.ts'
+import { findNode } from '../../../../src/storage/state/tree/tree.ts'
+import { makeBytes, quickDir, Sandbox } from '../../../unit/storage/state/helpers.ts'
 
 const disk = vi.hoisted(() => ({ isFull: false }))
-vi.mock('../../../../src/storage/state/serve/held-blocks.js', async (original) => {
-  const { HeldBlocks } = (await original()) as typeof import('../../../../src/storage/state/serve/held-blocks.js')
+vi.mock('../../../../src/storage/state/serve/held-blocks.ts', async (original) => {
+  const { HeldBlocks } = (await original()) as typeof import('../../../../src/storage/state/serve/held-blocks.ts')
   return {
     HeldBlocks: class extends HeldBlocks {
       /** Any fixed limit shrinks to one block, so that a small state exceeds it. */

@@ -2,11 +2,11 @@ import fs from 'node:fs'
 import path from 'node:path'
 import fc from 'fast-check'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import type { Hash } from '../../../../src/base/model/index.js'
-import type { WrittenFile } from '../../../../src/base/system/file-writes.js'
-import type { StateStore } from '../../../../src/storage/state/index.js'
-import { IS_LONG } from '../../../helpers/long.js'
-import { NEEDS_LINUX } from '../../../helpers/needs.js'
+import type { Hash } from '../../../../src/base/model/index.ts'
+import type { WrittenFile } from '../../../../src/base/system/file-writes.ts'
+import type { StateStore } from '../../../../src/storage/state/index.ts'
+import { IS_LONG } from '../../../helpers/long.ts'
+import { NEEDS_LINUX } from '../../../helpers/needs.ts'
 
 /** What each journal held at its last sync, by inode. */
 const durable = new Map<number, Buffer>()
@@ -18,15 +18,15 @@ const fdatasync = vi.spyOn(fs, 'fdatasync').mockImplementation((fd, done) => {
   durable.set(ino, bytes)
   done(null)
 })
-vi.mock('../../../../src/storage/state/disk/files.js', { spy: true })
-const { syncPaths } = await import('../../../../src/storage/state/disk/files.js')
-const { BLOCK_BYTES, hashState, Replica } = await import('../../../../src/storage/state/index.js')
-const { blockHash, findNode } = await import('../../../../src/storage/state/tree/tree.js')
-const { BlockSource } = await import('../../../../src/storage/state/snapshot/source.js')
-const { TreeWriter } = await import('../../../../src/storage/state/snapshot/writer.js')
-const { writeParts } = await import('../../../../src/base/system/file-writes.js')
-const { DISK_DIR, listTree, log, makeBytes, quickDir, Sandbox } = await import('../../../unit/storage/state/helpers.js')
-const { mutate, mutation } = await import('../../../unit/storage/state/model.js')
+vi.mock('../../../../src/storage/state/disk/files.ts', { spy: true })
+const { syncPaths } = await import('../../../../src/storage/state/disk/files.ts')
+const { BLOCK_BYTES, hashState, Replica } = await import('../../../../src/storage/state/index.ts')
+const { blockHash, findNode } = await import('../../../../src/storage/state/tree/tree.ts')
+const { BlockSource } = await import('../../../../src/storage/state/snapshot/source.ts')
+const { TreeWriter } = await import('../../../../src/storage/state/snapshot/writer.ts')
+const { writeParts } = await import('../../../../src/base/system/file-writes.ts')
+const { DISK_DIR, listTree, log, makeBytes, quickDir, Sandbox } = await import('../../../unit/storage/state/helpers.ts')
+const { mutate, mutation } = await import('../../../unit/storage/state/model.ts')
 
 const { signal } = new AbortController()
 const failure = (code: string) => Object.assign(new Error(code), { code })

@@ -2,10 +2,10 @@ import fs from 'node:fs'
 import path from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import type { SyncOptions } from '../../../../src/storage/state/copy/sync.js'
-import { hashState, type StateStore, syncState } from '../../../../src/storage/state/index.js'
-import { IS_LONG } from '../../../helpers/long.js'
-import { listTree, log, makeBytes, quickDir, Sandbox } from '../../../unit/storage/state/helpers.js'
+import type { SyncOptions } from '../../../../src/storage/state/copy/sync.ts'
+import { hashState, type StateStore, syncState } from '../../../../src/storage/state/index.ts'
+import { IS_LONG } from '../../../helpers/long.ts'
+import { listTree, log, makeBytes, quickDir, Sandbox } from '../../../unit/storage/state/helpers.ts'
 
 const FILES = 30_000
 

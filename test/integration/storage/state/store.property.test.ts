@@ -2,11 +2,11 @@ import fs from 'node:fs'
 import path from 'node:path'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { makeDir } from '../../../../src/storage/state/tree/directory.js'
-import { compareNames } from '../../../../src/storage/state/tree/name-map.js'
-import { decodeListing, encodeListing, NO_BLOCKS, type TreeNode } from '../../../../src/storage/state/tree/tree.js'
-import { listTree, quickDir, Sandbox } from '../../../unit/storage/state/helpers.js'
-import { type Mutation, mutate, mutation } from '../../../unit/storage/state/model.js'
+import { makeDir } from '../../../../src/storage/state/tree/directory.ts'
+import { compareNames } from '../../../../src/storage/state/tree/name-map.ts'
+import { decodeListing, encodeListing, NO_BLOCKS, type TreeNode } from '../../../../src/storage/state/tree/tree.ts'
+import { listTree, quickDir, Sandbox } from '../../../unit/storage/state/helpers.ts'
+import { type Mutation, mutate, mutation } from '../../../unit/storage/state/model.ts'
 
 async function withBox<T>(work: (box: Sandbox) => Promise<T>, base?: string): Promise<T> {
   const box = new Sandbox(base)

@@ -3,9 +3,9 @@ import fs from 'node:fs'
 import net from 'node:net'
 import path from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { EMPTY_ROOT } from '../../../../src/storage/state/index.js'
-import { NEEDS_LINUX } from '../../../helpers/needs.js'
-import { DISK_DIR, listTree, makeBytes, Sandbox } from '../../../unit/storage/state/helpers.js'
+import { EMPTY_ROOT } from '../../../../src/storage/state/index.ts'
+import { NEEDS_LINUX } from '../../../helpers/needs.ts'
+import { DISK_DIR, listTree, makeBytes, Sandbox } from '../../../unit/storage/state/helpers.ts'
 
 describe('state store', { timeout: 60_000 }, () => {
   let box: Sandbox

@@ -1,14 +1,14 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { blake3Hex } from '../../../../src/base/crypto/index.js'
-import type { SyncOptions } from '../../../../src/storage/state/copy/sync.js'
-import type { ChunkWant, FetchChunks, StateStore } from '../../../../src/storage/state/index.js'
-import { syncState } from '../../../../src/storage/state/index.js'
-import { BlockHashes } from '../../../../src/storage/state/tree/block-hashes.js'
-import { ROOT_LEVEL, rootWant } from '../../../../src/storage/state/tree/chunks.js'
-import { encodeRootChunk, rootOf } from '../../../../src/storage/state/tree/tree.js'
-import { listTree, log, makeBytes, quickDir, Sandbox } from '../../../unit/storage/state/helpers.js'
+import { blake3Hex } from '../../../../src/base/crypto/index.ts'
+import type { SyncOptions } from '../../../../src/storage/state/copy/sync.ts'
+import type { ChunkWant, FetchChunks, StateStore } from '../../../../src/storage/state/index.ts'
+import { syncState } from '../../../../src/storage/state/index.ts'
+import { BlockHashes } from '../../../../src/storage/state/tree/block-hashes.ts'
+import { ROOT_LEVEL, rootWant } from '../../../../src/storage/state/tree/chunks.ts'
+import { encodeRootChunk, rootOf } from '../../../../src/storage/state/tree/tree.ts'
+import { listTree, log, makeBytes, quickDir, Sandbox } from '../../../unit/storage/state/helpers.ts'
 
 describe('copying a state', { timeout: 60_000 }, () => {
   let from: Sandbox

@@ -1,9 +1,9 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { hashState, type StateStore, syncState } from '../../../../src/storage/state/index.js'
-import { NEEDS_LINUX } from '../../../helpers/needs.js'
-import { listTree, log, makeBytes, readBlock, Sandbox } from '../../../unit/storage/state/helpers.js'
+import { hashState, type StateStore, syncState } from '../../../../src/storage/state/index.ts'
+import { NEEDS_LINUX } from '../../../helpers/needs.ts'
+import { listTree, log, makeBytes, readBlock, Sandbox } from '../../../unit/storage/state/helpers.ts'
 
 describe('files that somebody else changes', { timeout: 60_000 }, () => {
   let box: Sandbox

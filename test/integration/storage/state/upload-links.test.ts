@@ -2,10 +2,10 @@ import fs from 'node:fs'
 import { join } from 'node:path'
 import fc from 'fast-check'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { ReplicaPool } from '../../../../src/engine/replication/leases/replica-pool.js'
-import { hashState, Replica, type StateStore } from '../../../../src/storage/state/index.js'
-import { fakeDiskRoom } from '../../../helpers/disk-room.js'
-import { DISK_DIR, listTree, log, makeBytes, Sandbox, uploadPath } from '../../../unit/storage/state/helpers.js'
+import { ReplicaPool } from '../../../../src/engine/replication/leases/replica-pool.ts'
+import { hashState, Replica, type StateStore } from '../../../../src/storage/state/index.ts'
+import { fakeDiskRoom } from '../../../helpers/disk-room.ts'
+import { DISK_DIR, listTree, log, makeBytes, Sandbox, uploadPath } from '../../../unit/storage/state/helpers.ts'
 
 const { signal } = new AbortController()
 const MB = 1_000_000

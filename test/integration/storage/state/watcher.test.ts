@@ -4,12 +4,12 @@ import path from 'node:path'
 import fc from 'fast-check'
 import koffi from 'koffi'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { Inotify, isNotifying } from '../../../../src/base/system/inotify.js'
-import { hashState, listFiles, type StateStore } from '../../../../src/storage/state/index.js'
-import { RETRY_SCANS } from '../../../../src/storage/state/scan/dir-watch.js'
-import { WATCHED_ENTRIES_MIN } from '../../../../src/storage/state/scan/watcher.js'
-import { needs } from '../../../helpers/needs.js'
-import { DISK_DIR, listTree, Sandbox } from '../../../unit/storage/state/helpers.js'
+import { Inotify, isNotifying } from '../../../../src/base/system/inotify.ts'
+import { hashState, listFiles, type StateStore } from '../../../../src/storage/state/index.ts'
+import { RETRY_SCANS } from '../../../../src/storage/state/scan/dir-watch.ts'
+import { WATCHED_ENTRIES_MIN } from '../../../../src/storage/state/scan/watcher.ts'
+import { needs } from '../../../helpers/needs.ts'
+import { DISK_DIR, listTree, Sandbox } from '../../../unit/storage/state/helpers.ts'
 
 const isPossible = isNotifying(DISK_DIR)
 

@@ -1,14 +1,14 @@
 import { setMaxListeners } from 'node:events'
 import { pino } from 'pino'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { blake3, blake3Hex, createKeyPair, Signer, verifySignature } from '../../../../src/base/crypto/index.js'
-import type { Ledger, UserOutput } from '../../../../src/base/model/index.js'
-import { RequestError } from '../../../../src/network/errors.js'
-import { jsonCodec } from '../../../../src/users/hotpocket/json-codec.js'
-import { OutputProofs, type OutputProofsOptions } from '../../../../src/users/hotpocket/service/output-proofs.js'
-import { SIGNATURE_WAIT_MS } from '../../../../src/users/hotpocket/service/output-queue.js'
-import { OutputTree } from '../../../../src/users/hotpocket/service/output-tree.js'
-import { encodeOutputSignature, STREAM_MS } from '../../../../src/users/hotpocket/service/wire.js'
+import { blake3, blake3Hex, createKeyPair, Signer, verifySignature } from '../../../../src/base/crypto/index.ts'
+import type { Ledger, UserOutput } from '../../../../src/base/model/index.ts'
+import { RequestError } from '../../../../src/network/errors.ts'
+import { jsonCodec } from '../../../../src/users/hotpocket/json-codec.ts'
+import { OutputProofs, type OutputProofsOptions } from '../../../../src/users/hotpocket/service/output-proofs.ts'
+import { SIGNATURE_WAIT_MS } from '../../../../src/users/hotpocket/service/output-queue.ts'
+import { OutputTree } from '../../../../src/users/hotpocket/service/output-tree.ts'
+import { encodeOutputSignature, STREAM_MS } from '../../../../src/users/hotpocket/service/wire.ts'
 
 const USER = '0a'.repeat(32)
 const STATE = '0b'.repeat(32)

@@ -1,7 +1,7 @@
 import { Validator } from '@seriousme/openapi-schema-validator'
 import { expect, it } from 'vitest'
-import { createHttpService, type HttpParts } from '../../../../src/users/http/service/index.js'
-import { startHttp } from '../../../unit/users/http/helpers.js'
+import { createHttpService, type HttpParts } from '../../../../src/users/http/service/index.ts'
+import { startHttp } from '../../../unit/users/http/helpers.ts'
 
 interface Operation {
   parameters?: { name: string; in: string; $ref?: string }[]

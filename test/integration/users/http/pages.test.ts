@@ -2,12 +2,12 @@ import { mkdir, rm, symlink, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { brotliDecompressSync, gunzipSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
-import { prepareProgram, writeBin } from '../../../../src/cli/project/prepare.js'
-import { createPageFallbacks } from '../../../../src/users/http/pages.js'
-import { holdsLibrary } from '../../../../src/users/http/service/frames-in-program.js'
-import { PageFiles } from '../../../../src/users/http/service/page-files.js'
-import { makeTempDir } from '../../../helpers/cluster.js'
-import { startHttp } from '../../../unit/users/http/helpers.js'
+import { prepareProgram, writeBin } from '../../../../src/cli/project/prepare.ts'
+import { createPageFallbacks } from '../../../../src/users/http/pages.ts'
+import { holdsLibrary } from '../../../../src/users/http/service/frames-in-program.ts'
+import { PageFiles } from '../../../../src/users/http/service/page-files.ts'
+import { makeTempDir } from '../../../helpers/cluster.ts'
+import { startHttp } from '../../../unit/users/http/helpers.ts'
 
 /** A text that begins with `->` makes a link. */
 async function folderWith(files: Record<string, string>): Promise<string> {

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
 import { afterAll, describe, expect, it } from 'vitest'
-import { callCli } from '../../../helpers/call-cli.js'
-import { SIGNERS, USERS } from '../../../unit/storage/ledger/chain.js'
-import { PaperNetwork } from '../../../unit/users/requests/rig.js'
+import { callCli } from '../../../helpers/call-cli.ts'
+import { SIGNERS, USERS } from '../../../unit/storage/ledger/chain.ts'
+import { PaperNetwork } from '../../../unit/users/requests/rig.ts'
 
 const [ALICE] = USERS as [string]
 const dir = mkdtempSync(join(tmpdir(), 'hp-receipts-'))

@@ -1,14 +1,14 @@
 import { readFileSync } from 'node:fs'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { encodeConsensusConfig, plainOutputsRootOf } from '../../../../src/base/codec/index.js'
-import { blake3Hex, type Signer } from '../../../../src/base/crypto/index.js'
-import type { Receipt, UserOutput } from '../../../../src/base/model/index.js'
-import { ANSWERS_KEY } from '../../../../src/base/model/reserved-keys.js'
-import { checkReceipt, ReceiptError, type VerifyOptions } from '../../../../src/client/receipts/verify.js'
-import { IS_LONG } from '../../../helpers/long.js'
-import { input, SIGNERS, USERS } from '../../../unit/storage/ledger/chain.js'
-import { configOf, PaperNetwork, signersOf, utf8 } from '../../../unit/users/requests/rig.js'
+import { encodeConsensusConfig, plainOutputsRootOf } from '../../../../src/base/codec/index.ts'
+import { blake3Hex, type Signer } from '../../../../src/base/crypto/index.ts'
+import type { Receipt, UserOutput } from '../../../../src/base/model/index.ts'
+import { ANSWERS_KEY } from '../../../../src/base/model/reserved-keys.ts'
+import { checkReceipt, ReceiptError, type VerifyOptions } from '../../../../src/client/receipts/verify.ts'
+import { IS_LONG } from '../../../helpers/long.ts'
+import { input, SIGNERS, USERS } from '../../../unit/storage/ledger/chain.ts'
+import { configOf, PaperNetwork, signersOf, utf8 } from '../../../unit/users/requests/rig.ts'
 
 const [ALICE, BOB, CAROL] = USERS as [string, string, string]
 const PROGRAM = blake3Hex(utf8('a program'))

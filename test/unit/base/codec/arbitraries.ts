@@ -1,6 +1,6 @@
 import fc from 'fast-check'
-import { CONFIG_RANGES } from '../../../../src/base/codec/index.js'
-import { targetOfApproval } from '../../../../src/base/model/approval-target.js'
+import { CONFIG_RANGES } from '../../../../src/base/codec/index.ts'
+import { targetOfApproval } from '../../../../src/base/model/approval-target.ts'
 import type {
   Certificate,
   ConfigApproval,
@@ -10,7 +10,7 @@ import type {
   LedgerHeader,
   LedgerInput,
   UserOutput
-} from '../../../../src/base/model/index.js'
+} from '../../../../src/base/model/index.ts'
 
 const hexOf = (bytes: number) =>
   fc.uint8Array({ minLength: bytes, maxLength: bytes }).map((value) => Buffer.from(value).toString('hex'))

@@ -17,10 +17,10 @@ import {
   signingBytes,
   usersHashOf,
   voteBytes
-} from '../../../../src/base/codec/index.js'
-import { createKeyPair, Signer } from '../../../../src/base/crypto/index.js'
-import type { Genesis, LedgerInput } from '../../../../src/base/model/index.js'
-import { verifyCertificate } from '../../../helpers/certificates.js'
+} from '../../../../src/base/codec/index.ts'
+import { createKeyPair, Signer } from '../../../../src/base/crypto/index.ts'
+import type { Genesis, LedgerInput } from '../../../../src/base/model/index.ts'
+import { verifyCertificate } from '../../../helpers/certificates.ts'
 
 const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex')
 const signers = [1, 2, 3, 4].map((seed) => new Signer(createKeyPair(Buffer.alloc(32, seed))))

@@ -28,12 +28,12 @@ import {
   outputsRootOf,
   parseLedgerRecord,
   usersHashOf
-} from '../../../../src/base/codec/index.js'
-import * as pb from '../../../../src/base/codec/pb/ledger.js'
-import type { LedgerHeader } from '../../../../src/base/model/index.js'
-import { RESERVED_KEYS } from '../../../../src/base/model/reserved-keys.js'
-import { decodeCertificate, encodeCertificate } from '../../../helpers/certificates.js'
-import * as arbitrary from './arbitraries.js'
+} from '../../../../src/base/codec/index.ts'
+import * as pb from '../../../../src/base/codec/pb/ledger.ts'
+import type { LedgerHeader } from '../../../../src/base/model/index.ts'
+import { RESERVED_KEYS } from '../../../../src/base/model/reserved-keys.ts'
+import { decodeCertificate, encodeCertificate } from '../../../helpers/certificates.ts'
+import * as arbitrary from './arbitraries.ts'
 
 vi.setConfig({ testTimeout: 60_000 })
 

@@ -2,11 +2,11 @@ import { readdirSync } from 'node:fs'
 import fc from 'fast-check'
 import protobuf from 'protobufjs'
 import { describe, expect, it } from 'vitest'
-import { CodecError, decodeCanonical } from '../../../../src/base/codec/canonical.js'
-import { ConsensusMessage, Vote } from '../../../../src/base/codec/pb/consensus.js'
-import { DialBackResult, PeerList, Verdict } from '../../../../src/base/codec/pb/network.js'
-import type { MessageType } from '../../../../src/base/codec/protobuf/message-type.js'
-import { isDefault, type Message } from '../../../../src/base/codec/protobuf/schema.js'
+import { CodecError, decodeCanonical } from '../../../../src/base/codec/canonical.ts'
+import { ConsensusMessage, Vote } from '../../../../src/base/codec/pb/consensus.ts'
+import { DialBackResult, PeerList, Verdict } from '../../../../src/base/codec/pb/network.ts'
+import type { MessageType } from '../../../../src/base/codec/protobuf/message-type.ts'
+import { isDefault, type Message } from '../../../../src/base/codec/protobuf/schema.ts'
 
 const SCALARS: Record<string, fc.Arbitrary<unknown>> = {
   bytes: fc.oneof(fc.uint8Array(), fc.constant(new Uint8Array(130))),

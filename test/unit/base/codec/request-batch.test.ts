@@ -11,11 +11,11 @@ import {
   inputsHashOf,
   openBatch,
   openSignedInput
-} from '../../../../src/base/codec/index.js'
-import type { LedgerInput } from '../../../../src/base/model/index.js'
-import { signRequests } from '../../../helpers/request-batch.js'
-import { signInput } from '../../../helpers/signed-input.js'
-import { SIGNERS } from '../../storage/ledger/chain.js'
+} from '../../../../src/base/codec/index.ts'
+import type { LedgerInput } from '../../../../src/base/model/index.ts'
+import { signRequests } from '../../../helpers/request-batch.ts'
+import { signInput } from '../../../helpers/signed-input.ts'
+import { SIGNERS } from '../../storage/ledger/chain.ts'
 
 const signer = SIGNERS[0]!
 const networkId = '0f'.repeat(32)

@@ -15,12 +15,12 @@ import {
   LIMITS,
   splitOutput,
   toPbResult
-} from '../../../../src/base/codec/index.js'
-import type { ConfigApproval, ConsensusConfig } from '../../../../src/base/model/index.js'
-import { decodeExecutionRecord, encodeExecutionRecord } from '../../../../src/storage/ledger/execution-record.js'
-import { signInput } from '../../../helpers/signed-input.js'
-import { hashOf, makeConfig, RESULT } from '../../consensus/helpers.js'
-import { makeSigner } from '../../engine/replication/forwarding/helpers.js'
+} from '../../../../src/base/codec/index.ts'
+import type { ConfigApproval, ConsensusConfig } from '../../../../src/base/model/index.ts'
+import { decodeExecutionRecord, encodeExecutionRecord } from '../../../../src/storage/ledger/execution-record.ts'
+import { signInput } from '../../../helpers/signed-input.ts'
+import { hashOf, makeConfig, RESULT } from '../../consensus/helpers.ts'
+import { makeSigner } from '../../engine/replication/forwarding/helpers.ts'
 
 const FIELDS = { input: Buffer.of(0, 255), nonce: 7, max_ledger_seq_no: 9 }
 

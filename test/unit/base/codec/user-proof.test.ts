@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { inputIdOf } from '../../../../src/base/codec/input-id.js'
-import { challengeOf, verifyUserProof } from '../../../../src/base/codec/user-proof.js'
-import { blake3Hex, createKeyPair, Signer } from '../../../../src/base/crypto/index.js'
+import { inputIdOf } from '../../../../src/base/codec/input-id.ts'
+import { challengeOf, verifyUserProof } from '../../../../src/base/codec/user-proof.ts'
+import { blake3Hex, createKeyPair, Signer } from '../../../../src/base/crypto/index.ts'
 
 const fixture = JSON.parse(readFileSync(new URL('../../../fixtures/prototype/handshake.json', import.meta.url), 'utf8'))
 const { networkId, nodeKey, expiryMs, pubkey } = fixture

@@ -1,7 +1,7 @@
 import { blake3 } from 'hash-wasm'
 import { expect, it } from 'vitest'
-import { BLAKE3, BLAKE3_WARNINGS, PORTABLE_BLAKE3 } from '../../../../src/base/crypto/blake3-library.js'
-import { checksumOf, taggedHash } from '../../../../src/base/crypto/index.js'
+import { BLAKE3, BLAKE3_WARNINGS, PORTABLE_BLAKE3 } from '../../../../src/base/crypto/blake3-library.ts'
+import { checksumOf, taggedHash } from '../../../../src/base/crypto/index.ts'
 
 it('hashes parts of any sizes as another library hashes them in one piece', async () => {
   const sizes = [0, 1, 2046, 4091, 4092, 4093, 4096, 4097, 70_000]

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
 import { Point } from '@noble/ed25519'
 import { describe, expect, it } from 'vitest'
-import { checkKey, createKeyPair, isPublicKey, Signer, verifySignature } from '../../../../src/base/crypto/index.js'
-import { loadSodium } from '../../../../src/base/crypto/sodium.js'
+import { checkKey, createKeyPair, isPublicKey, Signer, verifySignature } from '../../../../src/base/crypto/index.ts'
+import { loadSodium } from '../../../../src/base/crypto/sodium.ts'
 
 const { p: PRIME, n: ORDER } = Point.CURVE()
 

@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { createKeyPair, Signer, verifySignature } from '../../../../src/base/crypto/index.js'
-import { type SignedContent, VERIFIER_LIMITS, VerifierThread } from '../../../../src/base/crypto/verifier-thread.js'
+import { createKeyPair, Signer, verifySignature } from '../../../../src/base/crypto/index.ts'
+import { type SignedContent, VERIFIER_LIMITS, VerifierThread } from '../../../../src/base/crypto/verifier-thread.ts'
 
 const signer = new Signer(createKeyPair())
 

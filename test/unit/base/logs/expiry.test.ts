@@ -1,10 +1,10 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { expireLogs } from '../../../../src/base/logs/index.js'
-import { BYTES_MAX, SetAside } from '../../../../src/base/util/set-aside.js'
-import { makeTempDir } from '../../../helpers/cluster.js'
-import { writeTree } from '../../../helpers/trees.js'
+import { expireLogs } from '../../../../src/base/logs/index.ts'
+import { BYTES_MAX, SetAside } from '../../../../src/base/util/set-aside.ts'
+import { makeTempDir } from '../../../helpers/cluster.ts'
+import { writeTree } from '../../../helpers/trees.ts'
 
 const HOUR_MS = 3_600_000
 

@@ -2,8 +2,8 @@ import { execFileSync } from 'node:child_process'
 import { appendFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { LogReader, parseLogLine, readLastLines } from '../../../../src/base/logs/index.js'
-import { makeTempDir } from '../../../helpers/cluster.js'
+import { LogReader, parseLogLine, readLastLines } from '../../../../src/base/logs/index.ts'
+import { makeTempDir } from '../../../helpers/cluster.ts'
 
 const makePath = async (): Promise<string> => join(await makeTempDir(), 'x.log')
 

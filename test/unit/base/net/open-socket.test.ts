@@ -3,9 +3,9 @@ import { get } from 'node:https'
 import { type AddressInfo, createServer, type LookupFunction, type Socket } from 'node:net'
 import { Worker } from 'node:worker_threads'
 import { expect, it, onTestFinished } from 'vitest'
-import { openSocket } from '../../../../src/base/net/open-socket.js'
-import { needs } from '../../../helpers/needs.js'
-import { createCertificate, hasOpenssl } from '../../users/helpers.js'
+import { openSocket } from '../../../../src/base/net/open-socket.ts'
+import { needs } from '../../../helpers/needs.ts'
+import { createCertificate, hasOpenssl } from '../../users/helpers.ts'
 
 /** The name has both addresses of the loopback, and a server listens only at the second. */
 const lookup: LookupFunction = (_name, _options, done) =>

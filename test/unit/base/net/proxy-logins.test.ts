@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { LoginRefused, ProxyLogins } from '../../../../src/base/net/proxy-logins.js'
+import { LoginRefused, ProxyLogins } from '../../../../src/base/net/proxy-logins.ts'
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] }))
 afterEach(() => void vi.useRealTimers())

@@ -2,9 +2,9 @@
 import { execFileSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
-import { findProxy, readProxy } from '../../../../src/base/net/proxy-settings.js'
-import { classifyDialError } from '../../../../src/network/dial-outcome.js'
-import { NEEDS_PYTHON } from '../../../helpers/needs.js'
+import { findProxy, readProxy } from '../../../../src/base/net/proxy-settings.ts'
+import { classifyDialError } from '../../../../src/network/dial-outcome.ts'
+import { NEEDS_PYTHON } from '../../../helpers/needs.ts'
 
 const basic = (pair: string) => `Basic ${btoa(pair)}`
 

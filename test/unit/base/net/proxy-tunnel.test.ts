@@ -2,13 +2,13 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer, Socket } from 'node:net'
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest'
-import { connectOrTunnel, proxyRefusal } from '../../../../src/base/net/proxy-tunnel.js'
-import { connectUser } from '../../../../src/cli/user/connect.js'
-import { wsOpener } from '../../../../src/client/node.js'
-import { classifyDialError } from '../../../../src/network/dial-outcome.js'
-import { describeDialError } from '../../../../src/network/errors.js'
-import { HandshakeDeadline, ProxyFailure, raceAbort } from '../../../../src/network/wire/deadline.js'
-import { findFreePort } from '../../../helpers/ports.js'
+import { connectOrTunnel, proxyRefusal } from '../../../../src/base/net/proxy-tunnel.ts'
+import { connectUser } from '../../../../src/cli/user/connect.ts'
+import { wsOpener } from '../../../../src/client/node.ts'
+import { classifyDialError } from '../../../../src/network/dial-outcome.ts'
+import { describeDialError } from '../../../../src/network/errors.ts'
+import { HandshakeDeadline, ProxyFailure, raceAbort } from '../../../../src/network/wire/deadline.ts'
+import { findFreePort } from '../../../helpers/ports.ts'
 
 afterEach(() => {
   vi.useRealTimers()

@@ -1,13 +1,13 @@
 import fc from 'fast-check'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { decodeInputContainer } from '../../../../src/base/codec/index.js'
-import { parseLogLine } from '../../../../src/base/logs/entry.js'
-import { fitsJsonBounds, isJson, JsonBoundsError, parseJson } from '../../../../src/base/util/json.js'
-import { decodeAnswer } from '../../../../src/client/frames.js'
-import { readChallenge, readNotice } from '../../../../src/client/messages.js'
-import { parseControlMessage } from '../../../../src/contract/hotpocket/control.js'
-import { jsonCodec } from '../../../../src/users/hotpocket/json-codec.js'
-import { Content } from '../../../../src/users/hotpocket/values.js'
+import { decodeInputContainer } from '../../../../src/base/codec/index.ts'
+import { parseLogLine } from '../../../../src/base/logs/entry.ts'
+import { fitsJsonBounds, isJson, JsonBoundsError, parseJson } from '../../../../src/base/util/json.ts'
+import { decodeAnswer } from '../../../../src/client/frames.ts'
+import { readChallenge, readNotice } from '../../../../src/client/messages.ts'
+import { parseControlMessage } from '../../../../src/contract/hotpocket/control.ts'
+import { jsonCodec } from '../../../../src/users/hotpocket/json-codec.ts'
+import { Content } from '../../../../src/users/hotpocket/values.ts'
 
 const nested = (depth: number): string => '['.repeat(depth) + ']'.repeat(depth)
 const TOKENS = [

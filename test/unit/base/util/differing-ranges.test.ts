@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { findDifferingRanges } from '../../../../src/base/util/differing-ranges.js'
+import { findDifferingRanges } from '../../../../src/base/util/differing-ranges.ts'
 
 const rangesOf = (data: Buffer, old: Buffer) =>
   findDifferingRanges(data, (into, offset) => old.subarray(offset).copy(into))

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { DAY_MS, durationMs, toDuration } from '../../../../src/base/util/duration.js'
-import { readHistory, readPlainHistory } from '../../../../src/cli/operator/history-option.js'
+import { DAY_MS, durationMs, toDuration } from '../../../../src/base/util/duration.ts'
+import { readHistory, readPlainHistory } from '../../../../src/cli/operator/history-option.ts'
 
 it.each([
   [90_000, ['90s', '090s', '90 seconds', '1.5min']],

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
-import { internalsOf } from '../../../../src/base/util/internals.js'
-import { releaseReservations } from '../../../../src/network/patches/relay.js'
-import { addBackpressure } from '../../../../src/network/patches/relay-backpressure.js'
-import { repairedYamux } from '../../../../src/network/patches/yamux.js'
-import { MemoryStream } from '../../../helpers/memory-stream.js'
+import { internalsOf } from '../../../../src/base/util/internals.ts'
+import { releaseReservations } from '../../../../src/network/patches/relay.ts'
+import { addBackpressure } from '../../../../src/network/patches/relay-backpressure.ts'
+import { repairedYamux } from '../../../../src/network/patches/yamux.ts'
+import { MemoryStream } from '../../../helpers/memory-stream.ts'
 
 describe('a library without what is mended in it', () => {
   it('is refused, and the missing names are told', () => {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { isWithin } from '../../../../src/base/util/is-within.js'
+import { isWithin } from '../../../../src/base/util/is-within.ts'
 
 it.each([
   ['/', '/', true],

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { Mutex } from '../../../../src/base/util/mutex.js'
+import { Mutex } from '../../../../src/base/util/mutex.ts'
 
 test('tasks run one at a time and in order, and a failure reaches only its caller', async () => {
   const mutex = new Mutex()

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { backoffAfter, restAfter } from '../../../../src/base/util/pause.js'
+import { backoffAfter, restAfter } from '../../../../src/base/util/pause.ts'
 
 test('a backoff doubles up to its cap, and stays there when the power overflows', () => {
   const pauses = [0, 1, 2, 3, 5000].map((retries) => backoffAfter(retries, { firstMs: 100, mostMs: 500 }))

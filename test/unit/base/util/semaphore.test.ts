@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { KeyedSemaphore, Semaphore } from '../../../../src/base/util/semaphore.js'
+import { KeyedSemaphore, Semaphore } from '../../../../src/base/util/semaphore.ts'
 
 const signal = new AbortController().signal
 

@@ -1,7 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { pino } from 'pino'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { StrayErrors } from '../../../../src/base/util/stray-errors.js'
+import { StrayErrors } from '../../../../src/base/util/stray-errors.ts'
 
 function createRig({ isStrict = false, isStarted = true } = {}) {
   const lines: string[] = []

@@ -2,8 +2,8 @@ import { mkdirSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { makeUniqueDir, makeUniqueDirSync } from '../../../../src/base/util/unique-dir.js'
-import { NEEDS_LINUX } from '../../../helpers/needs.js'
+import { makeUniqueDir, makeUniqueDirSync } from '../../../../src/base/util/unique-dir.ts'
+import { NEEDS_LINUX } from '../../../helpers/needs.ts'
 
 it.for([makeUniqueDir, makeUniqueDirSync])(
   '%o makes new private folders below a deep path',

@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { Checkpoints, findSurplus } from '../../../../src/engine/replication/history/checkpoints.js'
-import { type Checkpoint, listCheckpoints } from '../../../../src/storage/state/checkpoint-files.js'
-import { hashState } from '../../../../src/storage/state/index.js'
-import { log, ZERO } from '../../storage/ledger/chain.js'
-import { openState } from './helpers.js'
+import { Checkpoints, findSurplus } from '../../../../src/engine/replication/history/checkpoints.ts'
+import { type Checkpoint, listCheckpoints } from '../../../../src/storage/state/checkpoint-files.ts'
+import { hashState } from '../../../../src/storage/state/index.ts'
+import { log, ZERO } from '../../storage/ledger/chain.ts'
+import { openState } from './helpers.ts'
 
 /** Each offer goes to a new instance, as after a restart, which has no rest to wait for. */
 async function open(historyStateBytes: number) {

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
-import { compareConfigs } from '../../../../src/cli/debug/replay/config-change.js'
-import { applyPatch } from '../../../../src/contract/hotpocket/patch.js'
-import { GENESIS } from '../../storage/ledger/chain.js'
+import { compareConfigs } from '../../../../src/cli/debug/replay/config-change.ts'
+import { applyPatch } from '../../../../src/contract/hotpocket/patch.ts'
+import { GENESIS } from '../../storage/ledger/chain.ts'
 
 const before = { ...GENESIS.config, interface: 'hotpocket' as const }
 const slow = { consensus: { roundtime: 54_321 } }

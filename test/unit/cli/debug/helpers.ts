@@ -1,9 +1,9 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { StateStore } from '../../../../src/storage/state/store.js'
-import { onCleanup } from '../../../helpers/cleanup.js'
-import { makeTempDir } from '../../../helpers/cluster.js'
-import { log } from '../../storage/ledger/chain.js'
+import { StateStore } from '../../../../src/storage/state/store.ts'
+import { onCleanup } from '../../../helpers/cleanup.ts'
+import { makeTempDir } from '../../../helpers/cluster.ts'
+import { log } from '../../storage/ledger/chain.ts'
 
 export type Files = Record<string, string | Uint8Array>
 

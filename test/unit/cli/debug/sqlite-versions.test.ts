@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import { answerRequest, remoteResult } from '../../../../src/engine/replication/differences/wire.js'
-import { compareResults, describeComparison } from '../../../../src/storage/compare/compare.js'
-import { LocalResult } from '../../../../src/storage/compare/result.js'
-import { openState } from './helpers.js'
+import { answerRequest, remoteResult } from '../../../../src/engine/replication/differences/wire.ts'
+import { compareResults, describeComparison } from '../../../../src/storage/compare/compare.ts'
+import { LocalResult } from '../../../../src/storage/compare/result.ts'
+import { openState } from './helpers.ts'
 
 async function makeResult(content: string, sqliteVersion?: string): Promise<LocalResult> {
   const { state, write } = await openState()

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { listLinkedFiles, toExceptions } from '../../../../src/cli/debug/check/adapters/static-files.js'
+import { listLinkedFiles, toExceptions } from '../../../../src/cli/debug/check/adapters/static-files.ts'
 
 it('finds the files of its own host that a page links to', () => {
   const html = `<link href="/static/a.css?v=1&amp;w=2"><img src='b.png'><script src=../c.js></script><a href="/logout">

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { ADAPTER_FILE } from '../../../../src/adapters/options.js'
-import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.js'
-import { requestsPerLedger } from '../../../../src/governance/programs/budget.js'
+import { ADAPTER_FILE } from '../../../../src/adapters/options.ts'
+import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.ts'
+import { requestsPerLedger } from '../../../../src/governance/programs/budget.ts'
 
 const keyOf = (number: number): string => number.toString(16).padStart(64, '0')
 const PROOF = { expiryMs: 0, nonce: new Uint8Array(16), signature: new Uint8Array(64) }

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { CostBook } from '../../../../src/base/util/rates/cost-book.js'
-import { LedgerTime } from '../../../../src/engine/mempool/ledger-time.js'
+import { CostBook } from '../../../../src/base/util/rates/cost-book.ts'
+import { LedgerTime } from '../../../../src/engine/mempool/ledger-time.ts'
 
 /** Returns how much work may wait after full ledgers, each of which has taken `extraMs` beside its requests. */
 function queueAfter(extraMs: number, isPause: boolean): number {

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import type { Input } from '../../../../src/base/model/index.js'
-import { CostBook } from '../../../../src/base/util/rates/cost-book.js'
-import { type Charge, LoadShedder } from '../../../../src/engine/mempool/load-shedder.js'
+import type { Input } from '../../../../src/base/model/index.ts'
+import { CostBook } from '../../../../src/base/util/rates/cost-book.ts'
+import { type Charge, LoadShedder } from '../../../../src/engine/mempool/load-shedder.ts'
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }))
 afterEach(() => void vi.useRealTimers())

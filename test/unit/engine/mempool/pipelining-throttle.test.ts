@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest'
-import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.js'
-import type { InputSource } from '../../../../src/engine/mempool/types.js'
+import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.ts'
+import type { InputSource } from '../../../../src/engine/mempool/types.ts'
 
 const KEYS = Array.from({ length: 200 }, (_, index) => index.toString(16).padStart(64, '0'))
 const LEDGER_MS = 100

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import type { ProposalUser, PublicKey } from '../../../../src/base/model/index.js'
-import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.js'
-import { StableUserList } from '../../../../src/engine/mempool/stable-user-list.js'
+import type { ProposalUser, PublicKey } from '../../../../src/base/model/index.ts'
+import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.ts'
+import { StableUserList } from '../../../../src/engine/mempool/stable-user-list.ts'
 
 const keyOf = (index: number): PublicKey => index.toString(16).padStart(64, '0')
 

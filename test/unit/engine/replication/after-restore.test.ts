@@ -1,13 +1,13 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { encodeLedgerRecord, parseLedgerRecord } from '../../../../src/base/codec/index.js'
-import type { Ledger } from '../../../../src/base/model/index.js'
-import { ForkWatch } from '../../../../src/engine/replication/history/fork-watch.js'
-import { RestoreGate } from '../../../../src/engine/replication/recovery/restore-gate.js'
-import type { PeerInfo } from '../../../../src/network/index.js'
-import { describeOwnAbstention } from '../../../../src/operator/diagnosis/after-restore.js'
-import type { NodeView } from '../../../../src/operator/node-view.js'
-import { RESTORED_META } from '../../../../src/storage/ledger/restored.js'
-import { certify, GENESIS, log, makeChain, makeLedger, SIGNERS } from '../../storage/ledger/chain.js'
+import { encodeLedgerRecord, parseLedgerRecord } from '../../../../src/base/codec/index.ts'
+import type { Ledger } from '../../../../src/base/model/index.ts'
+import { ForkWatch } from '../../../../src/engine/replication/history/fork-watch.ts'
+import { RestoreGate } from '../../../../src/engine/replication/recovery/restore-gate.ts'
+import type { PeerInfo } from '../../../../src/network/index.ts'
+import { describeOwnAbstention } from '../../../../src/operator/diagnosis/after-restore.ts'
+import type { NodeView } from '../../../../src/operator/node-view.ts'
+import { RESTORED_META } from '../../../../src/storage/ledger/restored.ts'
+import { certify, GENESIS, log, makeChain, makeLedger, SIGNERS } from '../../storage/ledger/chain.ts'
 
 const { unl } = GENESIS.config
 const [A, B, C] = unl as [string, string, string]

@@ -1,12 +1,12 @@
 import { join } from 'node:path'
 import { beforeEach, expect, onTestFinished, test } from 'vitest'
-import type { ConsensusConfig } from '../../../../src/base/model/index.js'
-import type { Settlement } from '../../../../src/engine/api/data.js'
-import { Answers } from '../../../../src/engine/replication/execution/answers.js'
-import { DeliveredMark } from '../../../../src/engine/replication/execution/delivered.js'
-import type { UserNotice } from '../../../../src/users/index.js'
-import { asideIn } from '../../../helpers/set-aside.js'
-import { openStore, outputsOf, USER } from './execution-rig.js'
+import type { ConsensusConfig } from '../../../../src/base/model/index.ts'
+import type { Settlement } from '../../../../src/engine/api/data.ts'
+import { Answers } from '../../../../src/engine/replication/execution/answers.ts'
+import { DeliveredMark } from '../../../../src/engine/replication/execution/delivered.ts'
+import type { UserNotice } from '../../../../src/users/index.ts'
+import { asideIn } from '../../../helpers/set-aside.ts'
+import { openStore, outputsOf, USER } from './execution-rig.ts'
 
 const STATE_ROOT = '05'.repeat(32)
 const ABSENT = 'cd'.repeat(32)

@@ -9,15 +9,15 @@ import {
   SIGNING_DOMAINS,
   type Signed,
   signPayload
-} from '../../../../src/base/codec/index.js'
-import type { Signer } from '../../../../src/base/crypto/index.js'
-import type { ApprovalList, ConfigApproval } from '../../../../src/base/model/index.js'
-import { closeLedger, tipOf } from '../../../../src/consensus/close-ledger.js'
-import { Consensus } from '../../../../src/consensus/consensus.js'
-import { GossipIntake } from '../../../../src/engine/replication/driver/gossip-intake.js'
-import { openProposal } from '../../../../src/engine/replication/driver/proposal-parts.js'
-import { ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.js'
-import { GENESIS, log, SIGNERS, ZERO } from '../../storage/ledger/chain.js'
+} from '../../../../src/base/codec/index.ts'
+import type { Signer } from '../../../../src/base/crypto/index.ts'
+import type { ApprovalList, ConfigApproval } from '../../../../src/base/model/index.ts'
+import { closeLedger, tipOf } from '../../../../src/consensus/close-ledger.ts'
+import { Consensus } from '../../../../src/consensus/consensus.ts'
+import { GossipIntake } from '../../../../src/engine/replication/driver/gossip-intake.ts'
+import { openProposal } from '../../../../src/engine/replication/driver/proposal-parts.ts'
+import { ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.ts'
+import { GENESIS, log, SIGNERS, ZERO } from '../../storage/ledger/chain.ts'
 
 const { config } = GENESIS
 const { networkId } = ZERO.header

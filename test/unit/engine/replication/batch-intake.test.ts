@@ -1,19 +1,19 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { REQUEST_BATCH } from '../../../../src/base/codec/index.js'
-import * as crypto from '../../../../src/base/crypto/keys.js'
-import { closeLedger, nextTip } from '../../../../src/consensus/close-ledger.js'
-import { dedupLogAt } from '../../../../src/consensus/dedup-log.js'
-import type { BatchInput } from '../../../../src/consensus/request-batches.js'
-import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.js'
-import { ForwardBook, indexInputs } from '../../../../src/engine/replication/driver/forward-book.js'
-import { UserProofs } from '../../../../src/engine/replication/driver/user-proofs.js'
-import { ForwardInbox } from '../../../../src/engine/replication/forwarding/inbox.js'
-import { BatchIntake } from '../../../../src/engine/replication/inputs/batch-intake.js'
-import { type BatchParts, signRequests } from '../../../helpers/request-batch.js'
-import { makeConfig, makeProposal } from '../../consensus/helpers.js'
-import { log, makeSigner, makeTip, NETWORK, signForward, TestUser } from './forwarding/helpers.js'
+import { REQUEST_BATCH } from '../../../../src/base/codec/index.ts'
+import * as crypto from '../../../../src/base/crypto/keys.ts'
+import { closeLedger, nextTip } from '../../../../src/consensus/close-ledger.ts'
+import { dedupLogAt } from '../../../../src/consensus/dedup-log.ts'
+import type { BatchInput } from '../../../../src/consensus/request-batches.ts'
+import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.ts'
+import { ForwardBook, indexInputs } from '../../../../src/engine/replication/driver/forward-book.ts'
+import { UserProofs } from '../../../../src/engine/replication/driver/user-proofs.ts'
+import { ForwardInbox } from '../../../../src/engine/replication/forwarding/inbox.ts'
+import { BatchIntake } from '../../../../src/engine/replication/inputs/batch-intake.ts'
+import { type BatchParts, signRequests } from '../../../helpers/request-batch.ts'
+import { makeConfig, makeProposal } from '../../consensus/helpers.ts'
+import { log, makeSigner, makeTip, NETWORK, signForward, TestUser } from './forwarding/helpers.ts'
 
-vi.mock('../../../../src/base/crypto/keys.js', { spy: true })
+vi.mock('../../../../src/base/crypto/keys.ts', { spy: true })
 
 const NOW = 1_000_000
 const CONFIG = { ...makeConfig(1), ledgerInputBytes: 10_000 }

@@ -8,19 +8,19 @@ import {
   SIGNING_DOMAINS,
   signPayload,
   voteBytes
-} from '../../../../src/base/codec/index.js'
-import type { Signer } from '../../../../src/base/crypto/index.js'
-import { tipOf } from '../../../../src/consensus/close-ledger.js'
-import { InvariantError } from '../../../../src/consensus/invariants.js'
-import { ProposalScheduler } from '../../../../src/consensus/proposal-scheduler.js'
-import { VoteBook } from '../../../../src/consensus/vote-book.js'
-import { Lifecycle } from '../../../../src/engine/lifecycle/lifecycle.js'
-import { ConsensusDriver } from '../../../../src/engine/replication/driver/consensus-driver.js'
-import { Journal } from '../../../../src/engine/replication/driver/journal.js'
-import { ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.js'
-import { IDLE_PARTNERS } from '../../../helpers/driver-parts.js'
-import { MemoryFile } from '../../../helpers/memory-file.js'
-import { makeConfig, SIGNERS } from '../../storage/ledger/chain.js'
+} from '../../../../src/base/codec/index.ts'
+import type { Signer } from '../../../../src/base/crypto/index.ts'
+import { tipOf } from '../../../../src/consensus/close-ledger.ts'
+import { InvariantError } from '../../../../src/consensus/invariants.ts'
+import { ProposalScheduler } from '../../../../src/consensus/proposal-scheduler.ts'
+import { VoteBook } from '../../../../src/consensus/vote-book.ts'
+import { Lifecycle } from '../../../../src/engine/lifecycle/lifecycle.ts'
+import { ConsensusDriver } from '../../../../src/engine/replication/driver/consensus-driver.ts'
+import { Journal } from '../../../../src/engine/replication/driver/journal.ts'
+import { ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.ts'
+import { IDLE_PARTNERS } from '../../../helpers/driver-parts.ts'
+import { MemoryFile } from '../../../helpers/memory-file.ts'
+import { makeConfig, SIGNERS } from '../../storage/ledger/chain.ts'
 
 const log = pino({ level: 'silent' })
 const config = makeConfig(SIGNERS.slice(0, 4), { roundtimeMs: 1e6 })

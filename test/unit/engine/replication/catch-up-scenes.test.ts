@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { copyLimitOf, type Event, INITIAL, step } from '../../../../src/engine/replication/execution/copy-or-replay.js'
+import { copyLimitOf, type Event, INITIAL, step } from '../../../../src/engine/replication/execution/copy-or-replay.ts'
 
 /**
  * Plays a script. Each line is `EVENT | BACKLOG | PHASE, CHOICE`: what happens, the ledgers that then wait, and what the

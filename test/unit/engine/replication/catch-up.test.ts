@@ -1,12 +1,12 @@
 import { pino } from 'pino'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { encodeLedgerRecord } from '../../../../src/base/codec/index.js'
-import { LedgersRequest } from '../../../../src/base/codec/pb/sync.js'
-import type { Ledger } from '../../../../src/base/model/index.js'
-import { closeLedger, tipOf } from '../../../../src/consensus/close-ledger.js'
-import { CatchUp, type CatchUpOptions } from '../../../../src/engine/replication/history/catch-up.js'
-import { makeConfig, makeProposal, TIP } from '../../consensus/helpers.js'
-import { GENESIS, makeChain, ZERO } from '../../storage/ledger/chain.js'
+import { encodeLedgerRecord } from '../../../../src/base/codec/index.ts'
+import { LedgersRequest } from '../../../../src/base/codec/pb/sync.ts'
+import type { Ledger } from '../../../../src/base/model/index.ts'
+import { closeLedger, tipOf } from '../../../../src/consensus/close-ledger.ts'
+import { CatchUp, type CatchUpOptions } from '../../../../src/engine/replication/history/catch-up.ts'
+import { makeConfig, makeProposal, TIP } from '../../consensus/helpers.ts'
+import { GENESIS, makeChain, ZERO } from '../../storage/ledger/chain.ts'
 
 function makeCatchUp(options: Partial<CatchUpOptions>) {
   const unused = (): never => {

@@ -1,6 +1,6 @@
 import { pino } from 'pino'
 import { expect, it } from 'vitest'
-import { Chain } from '../../../../src/engine/replication/driver/chain.js'
+import { Chain } from '../../../../src/engine/replication/driver/chain.ts'
 
 function createChain() {
   const calls: string[] = []

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { CloseTimes } from '../../../../src/engine/replication/close-times.js'
+import { CloseTimes } from '../../../../src/engine/replication/close-times.ts'
 
 const HOUR_MS = 3_600_000
 

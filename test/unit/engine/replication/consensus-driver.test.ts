@@ -10,18 +10,18 @@ import {
   SIGNING_DOMAINS,
   signPayload,
   voteBytes
-} from '../../../../src/base/codec/index.js'
-import type { Signer } from '../../../../src/base/crypto/index.js'
-import type { ProposalUser } from '../../../../src/base/model/index.js'
-import { closeLedger, tipOf } from '../../../../src/consensus/close-ledger.js'
-import { ConsensusDriver } from '../../../../src/engine/replication/driver/consensus-driver.js'
-import type { ConsensusDriverOptions } from '../../../../src/engine/replication/driver/driver-options.js'
-import { Journal } from '../../../../src/engine/replication/driver/journal.js'
-import { addVote, type OwnVote, restoreJournaled } from '../../../../src/engine/replication/driver/journaled.js'
-import { ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.js'
-import { IDLE_PARTNERS } from '../../../helpers/driver-parts.js'
-import { MemoryFile } from '../../../helpers/memory-file.js'
-import { makeConfig, SIGNERS } from '../../storage/ledger/chain.js'
+} from '../../../../src/base/codec/index.ts'
+import type { Signer } from '../../../../src/base/crypto/index.ts'
+import type { ProposalUser } from '../../../../src/base/model/index.ts'
+import { closeLedger, tipOf } from '../../../../src/consensus/close-ledger.ts'
+import { ConsensusDriver } from '../../../../src/engine/replication/driver/consensus-driver.ts'
+import type { ConsensusDriverOptions } from '../../../../src/engine/replication/driver/driver-options.ts'
+import { Journal } from '../../../../src/engine/replication/driver/journal.ts'
+import { addVote, type OwnVote, restoreJournaled } from '../../../../src/engine/replication/driver/journaled.ts'
+import { ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.ts'
+import { IDLE_PARTNERS } from '../../../helpers/driver-parts.ts'
+import { MemoryFile } from '../../../helpers/memory-file.ts'
+import { makeConfig, SIGNERS } from '../../storage/ledger/chain.ts'
 
 const log = pino({ level: 'silent' })
 const config = makeConfig(SIGNERS.slice(0, 4))

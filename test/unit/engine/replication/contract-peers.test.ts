@@ -1,8 +1,8 @@
 import { setImmediate as immediate } from 'node:timers/promises'
 import { pino } from 'pino'
 import { expect, it } from 'vitest'
-import type { PeerChanges } from '../../../../src/contract/index.js'
-import { connectContractPeers } from '../../../../src/engine/replication/execution/contract-peers.js'
+import type { PeerChanges } from '../../../../src/contract/index.ts'
+import { connectContractPeers } from '../../../../src/engine/replication/execution/contract-peers.ts'
 
 /** A fake network, in which a peer's key is its host name. */
 function setUp(choosesPeers: boolean) {

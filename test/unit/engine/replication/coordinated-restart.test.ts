@@ -1,9 +1,9 @@
 import { pino } from 'pino'
 import { expect, it } from 'vitest'
-import { encodeRequestBatch, REQUEST_BATCH } from '../../../../src/base/codec/request-batch.js'
-import { createKeyPair, taggedHash } from '../../../../src/base/crypto/index.js'
-import type { Ledger } from '../../../../src/base/model/index.js'
-import { CoordinatedRestart, type CoordinatedRestartOptions } from '../../../../src/engine/run/coordinated-restart.js'
+import { encodeRequestBatch, REQUEST_BATCH } from '../../../../src/base/codec/request-batch.ts'
+import { createKeyPair, taggedHash } from '../../../../src/base/crypto/index.ts'
+import type { Ledger } from '../../../../src/base/model/index.ts'
+import { CoordinatedRestart, type CoordinatedRestartOptions } from '../../../../src/engine/run/coordinated-restart.ts'
 
 const networkId = 'aa'.repeat(32)
 const PROPOSAL = '07'.repeat(32)

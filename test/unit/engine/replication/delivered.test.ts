@@ -2,9 +2,9 @@ import { mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { DeliveredMark } from '../../../../src/engine/replication/execution/delivered.js'
-import { NEEDS_LINUX } from '../../../helpers/needs.js'
-import { asideIn, listSetAside } from '../../../helpers/set-aside.js'
+import { DeliveredMark } from '../../../../src/engine/replication/execution/delivered.ts'
+import { NEEDS_LINUX } from '../../../helpers/needs.ts'
+import { asideIn, listSetAside } from '../../../helpers/set-aside.ts'
 
 const NETWORK = '01'.repeat(32)
 

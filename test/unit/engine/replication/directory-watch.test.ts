@@ -12,7 +12,7 @@ vi.mock('node:fs', async (original) => {
   }
   return { ...real, statSync }
 })
-const { DirectoryWatch } = await import('../../../../src/engine/lifecycle/directory-watch.js')
+const { DirectoryWatch } = await import('../../../../src/engine/lifecycle/directory-watch.ts')
 
 let root: string
 let dir: string

@@ -1,9 +1,9 @@
 import { pino } from 'pino'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { HotPocketClientError } from '../../../../src/client/errors.js'
-import { PendingRequests, sendRequest } from '../../../../src/client/requests.js'
-import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.js'
-import { DRAIN_MS, drainInputs, REPLIES_MS } from '../../../../src/engine/replication/inputs/drain.js'
+import { HotPocketClientError } from '../../../../src/client/errors.ts'
+import { PendingRequests, sendRequest } from '../../../../src/client/requests.ts'
+import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.ts'
+import { DRAIN_MS, drainInputs, REPLIES_MS } from '../../../../src/engine/replication/inputs/drain.ts'
 
 const USER = 'ab'.repeat(32)
 const proof = { expiryMs: 0, nonce: new Uint8Array(16), signature: new Uint8Array(64) }

@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import { onTestFinished } from 'vitest'
-import { outputsRootOf } from '../../../../src/base/codec/index.js'
-import type { AgreedResult, Ledger, UserOutput } from '../../../../src/base/model/index.js'
-import { LedgerStore } from '../../../../src/storage/ledger/store.js'
-import { certify, GENESIS, input, log, makeLedger, ZERO } from '../../storage/ledger/chain.js'
+import { outputsRootOf } from '../../../../src/base/codec/index.ts'
+import type { AgreedResult, Ledger, UserOutput } from '../../../../src/base/model/index.ts'
+import { LedgerStore } from '../../../../src/storage/ledger/store.ts'
+import { certify, GENESIS, input, log, makeLedger, ZERO } from '../../storage/ledger/chain.ts'
 
 export const USER = 'ab'.repeat(32)
 export const AFTER = '02'.repeat(32)

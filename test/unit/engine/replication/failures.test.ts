@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { Failures } from '../../../../src/engine/replication/execution/failures.js'
-import { describeFailures } from '../../../../src/operator/diagnosis/program.js'
+import { Failures } from '../../../../src/engine/replication/execution/failures.ts'
+import { describeFailures } from '../../../../src/operator/diagnosis/program.ts'
 
 it('immediately notices a contract that has never worked, with the reason of the last failure', () => {
   const failures = new Failures()

@@ -1,10 +1,10 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import type { Settlement } from '../../../../src/engine/api/data.js'
-import { FastForward, type FastForwardOptions } from '../../../../src/engine/replication/execution/fast-forward.js'
-import { LedgerStoreError } from '../../../../src/storage/ledger/index.js'
-import { log } from '../../storage/ledger/chain.js'
-import { openStore, outputsOf, resultOf } from './execution-rig.js'
+import type { Settlement } from '../../../../src/engine/api/data.ts'
+import { FastForward, type FastForwardOptions } from '../../../../src/engine/replication/execution/fast-forward.ts'
+import { LedgerStoreError } from '../../../../src/storage/ledger/index.ts'
+import { log } from '../../storage/ledger/chain.ts'
+import { openStore, outputsOf, resultOf } from './execution-rig.ts'
 
 const DAMAGE = new LedgerStoreError('damaged', 'a bit of it flipped')
 

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import type { Ledger } from '../../../../src/base/model/index.js'
-import { FlowControl } from '../../../../src/engine/replication/flow-control.js'
+import type { Ledger } from '../../../../src/base/model/index.ts'
+import { FlowControl } from '../../../../src/engine/replication/flow-control.ts'
 
 const HOUR_MS = 3_600_000
 const LAGGARD = 'laggard'

@@ -9,14 +9,14 @@ import {
   signingBytes,
   signPayload,
   voteBytes
-} from '../../../../src/base/codec/index.js'
-import type { Signer } from '../../../../src/base/crypto/index.js'
-import type { Vote, VoteSet } from '../../../../src/base/model/index.js'
-import type { ConsensusEvent } from '../../../../src/consensus/events.js'
-import { GossipIntake, type GossipIntakeOptions } from '../../../../src/engine/replication/driver/gossip-intake.js'
-import { HeardMessages } from '../../../../src/engine/replication/driver/heard-messages.js'
-import { type ProposalDraft, ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.js'
-import { makeSigner } from './forwarding/helpers.js'
+} from '../../../../src/base/codec/index.ts'
+import type { Signer } from '../../../../src/base/crypto/index.ts'
+import type { Vote, VoteSet } from '../../../../src/base/model/index.ts'
+import type { ConsensusEvent } from '../../../../src/consensus/events.ts'
+import { GossipIntake, type GossipIntakeOptions } from '../../../../src/engine/replication/driver/gossip-intake.ts'
+import { HeardMessages } from '../../../../src/engine/replication/driver/heard-messages.ts'
+import { type ProposalDraft, ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.ts'
+import { makeSigner } from './forwarding/helpers.ts'
 
 const networkId = 'ab'.repeat(32)
 const log = pino({ level: 'silent' })

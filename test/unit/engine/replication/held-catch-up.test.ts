@@ -1,9 +1,9 @@
 import { pino } from 'pino'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { encodeLedgerRecord } from '../../../../src/base/codec/index.js'
-import { CatchUp } from '../../../../src/engine/replication/history/catch-up.js'
-import { SlowSources, type Source } from '../../../helpers/slow-sources.js'
-import { GENESIS, makeChain, ZERO } from '../../storage/ledger/chain.js'
+import { encodeLedgerRecord } from '../../../../src/base/codec/index.ts'
+import { CatchUp } from '../../../../src/engine/replication/history/catch-up.ts'
+import { SlowSources, type Source } from '../../../helpers/slow-sources.ts'
+import { GENESIS, makeChain, ZERO } from '../../storage/ledger/chain.ts'
 
 const RECORDS = makeChain(1).map(({ ledger, certificate }) =>
   encodeLedgerRecord(ledger, certificate, GENESIS.config.unl)

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest'
-import type { AgreedResult, Ledger } from '../../../../src/base/model/index.js'
-import { WIRE } from '../../../../src/base/model/wire.js'
-import { closeLedger } from '../../../../src/consensus/close-ledger.js'
-import { encodeFdList } from '../../../../src/contract/fdlist/stdin.js'
-import { executionOf } from '../../../../src/engine/run/run.js'
-import { hashOf, makeConfig, makeProposal, TIP } from '../../consensus/helpers.js'
+import type { AgreedResult, Ledger } from '../../../../src/base/model/index.ts'
+import { WIRE } from '../../../../src/base/model/wire.ts'
+import { closeLedger } from '../../../../src/consensus/close-ledger.ts'
+import { encodeFdList } from '../../../../src/contract/fdlist/stdin.ts'
+import { executionOf } from '../../../../src/engine/run/run.ts'
+import { hashOf, makeConfig, makeProposal, TIP } from '../../consensus/helpers.ts'
 
 function hintAfter(status: AgreedResult['status'], { wireVersion = 8, hasInput = false, hasConfig = false } = {}) {
   const config = { ...makeConfig(1), wireVersion }

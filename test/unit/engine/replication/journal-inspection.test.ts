@@ -1,8 +1,8 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { inspectJournalFile, Journal, openJournalFile } from '../../../../src/engine/replication/driver/journal.js'
-import { makeTempDir } from '../../../helpers/cluster.js'
+import { inspectJournalFile, Journal, openJournalFile } from '../../../../src/engine/replication/driver/journal.ts'
+import { makeTempDir } from '../../../helpers/cluster.ts'
 
 const [NETWORK, KEY] = ['11'.repeat(32), '22'.repeat(32)]
 

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import type { Journal } from '../../../../src/engine/replication/driver/journal.js'
-import { forgetJournal, noteJournal, trustJournal } from '../../../../src/engine/replication/driver/journal-note.js'
-import { LedgerStore } from '../../../../src/storage/ledger/store.js'
-import { certify, GENESIS, log, makeDir, makeLedger, ZERO } from '../../storage/ledger/chain.js'
+import type { Journal } from '../../../../src/engine/replication/driver/journal.ts'
+import { forgetJournal, noteJournal, trustJournal } from '../../../../src/engine/replication/driver/journal-note.ts'
+import { LedgerStore } from '../../../../src/storage/ledger/store.ts'
+import { certify, GENESIS, log, makeDir, makeLedger, ZERO } from '../../storage/ledger/chain.ts'
 
 const journalOf = (digit: string): Journal => ({ salt: digit.repeat(32) }) as Journal
 const HOUR_MS = 3_600_000

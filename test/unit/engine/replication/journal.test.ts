@@ -2,9 +2,9 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { type JournalOwner, JournalRecord } from '../../../../src/base/codec/pb/journal.js'
-import { blake3 } from '../../../../src/base/crypto/index.js'
-import { Journal, type JournalFile, openJournalFile } from '../../../../src/engine/replication/driver/journal.js'
+import { type JournalOwner, JournalRecord } from '../../../../src/base/codec/pb/journal.ts'
+import { blake3 } from '../../../../src/base/crypto/index.ts'
+import { Journal, type JournalFile, openJournalFile } from '../../../../src/engine/replication/driver/journal.ts'
 
 const networkId = 'aa'.repeat(32)
 const key = 'bb'.repeat(32)

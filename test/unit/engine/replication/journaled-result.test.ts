@@ -2,10 +2,10 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { Journal, openJournalFile } from '../../../../src/engine/replication/driver/journal.js'
-import { restoreResultFromFile } from '../../../../src/engine/replication/driver/journaled-result.js'
-import { KEYS } from '../../../../src/storage/ledger/keys.js'
-import { openStore, outputsOf, resultOf, textsOf, USER } from './execution-rig.js'
+import { Journal, openJournalFile } from '../../../../src/engine/replication/driver/journal.ts'
+import { restoreResultFromFile } from '../../../../src/engine/replication/driver/journaled-result.ts'
+import { KEYS } from '../../../../src/storage/ledger/keys.ts'
+import { openStore, outputsOf, resultOf, textsOf, USER } from './execution-rig.ts'
 
 const ATTESTATION = { attestation: Buffer.from('signs the result') }
 

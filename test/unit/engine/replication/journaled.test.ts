@@ -6,19 +6,19 @@ import {
   SIGNING_DOMAINS,
   signPayload,
   voteBytes
-} from '../../../../src/base/codec/index.js'
-import { type JournalRecord, JournalVote } from '../../../../src/base/codec/pb/journal.js'
-import { createKeyPair, Signer } from '../../../../src/base/crypto/index.js'
-import type { ProposalUser } from '../../../../src/base/model/index.js'
-import { closeLedger, type LedgerTip } from '../../../../src/consensus/close-ledger.js'
-import { Consensus } from '../../../../src/consensus/consensus.js'
-import { dedupLogAt } from '../../../../src/consensus/dedup-log.js'
-import { Journal, JournalError } from '../../../../src/engine/replication/driver/journal.js'
-import { addLock, addProposal, addVote, restoreJournaled } from '../../../../src/engine/replication/driver/journaled.js'
-import { ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.js'
-import { MemoryFile } from '../../../helpers/memory-file.js'
-import { certify, GENESIS, makeConfig, SIGNERS, ZERO } from '../../storage/ledger/chain.js'
-import { signForward, TestUser } from './forwarding/helpers.js'
+} from '../../../../src/base/codec/index.ts'
+import { type JournalRecord, JournalVote } from '../../../../src/base/codec/pb/journal.ts'
+import { createKeyPair, Signer } from '../../../../src/base/crypto/index.ts'
+import type { ProposalUser } from '../../../../src/base/model/index.ts'
+import { closeLedger, type LedgerTip } from '../../../../src/consensus/close-ledger.ts'
+import { Consensus } from '../../../../src/consensus/consensus.ts'
+import { dedupLogAt } from '../../../../src/consensus/dedup-log.ts'
+import { Journal, JournalError } from '../../../../src/engine/replication/driver/journal.ts'
+import { addLock, addProposal, addVote, restoreJournaled } from '../../../../src/engine/replication/driver/journaled.ts'
+import { ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.ts'
+import { MemoryFile } from '../../../helpers/memory-file.ts'
+import { certify, GENESIS, makeConfig, SIGNERS, ZERO } from '../../storage/ledger/chain.ts'
+import { signForward, TestUser } from './forwarding/helpers.ts'
 
 const log = pino({ level: 'silent' })
 const signer = new Signer(createKeyPair())

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import type { Ledger } from '../../../../src/base/model/index.js'
-import { Backlog } from '../../../../src/engine/replication/execution/backlog.js'
-import { examineLag } from '../../../../src/operator/diagnosis/lag.js'
+import type { Ledger } from '../../../../src/base/model/index.ts'
+import { Backlog } from '../../../../src/engine/replication/execution/backlog.ts'
+import { examineLag } from '../../../../src/operator/diagnosis/lag.ts'
 
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())

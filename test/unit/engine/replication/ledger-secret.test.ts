@@ -1,21 +1,21 @@
 import { pino } from 'pino'
 import { expect, it } from 'vitest'
-import { deriveSeed } from '../../../../src/adapters/secret.js'
+import { deriveSeed } from '../../../../src/adapters/secret.ts'
 import {
   decodeLedgerHeader,
   decodeProposalPayload,
   encodeLedgerHeader,
   genesisLedger,
   hashedHeaderOf
-} from '../../../../src/base/codec/index.js'
-import { createKeyPair, Signer } from '../../../../src/base/crypto/index.js'
-import { WIRE } from '../../../../src/base/model/wire.js'
-import { wireNeededBy } from '../../../../src/base/model/wire-needs.js'
-import { closeLedger, tipOf } from '../../../../src/consensus/close-ledger.js'
-import { encodeExecution } from '../../../../src/contract/resident/frames.js'
-import { ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.js'
-import { executionOf } from '../../../../src/engine/run/run.js'
-import { GENESIS } from '../../storage/ledger/chain.js'
+} from '../../../../src/base/codec/index.ts'
+import { createKeyPair, Signer } from '../../../../src/base/crypto/index.ts'
+import { WIRE } from '../../../../src/base/model/wire.ts'
+import { wireNeededBy } from '../../../../src/base/model/wire-needs.ts'
+import { closeLedger, tipOf } from '../../../../src/consensus/close-ledger.ts'
+import { encodeExecution } from '../../../../src/contract/resident/frames.ts'
+import { ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.ts'
+import { executionOf } from '../../../../src/engine/run/run.ts'
+import { GENESIS } from '../../storage/ledger/chain.ts'
 
 const validator = createKeyPair()
 const config = { ...GENESIS.config, unl: [validator.publicKey], wireVersion: WIRE.newest }

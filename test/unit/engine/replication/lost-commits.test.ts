@@ -1,10 +1,10 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { EMPTY_OUTPUTS_ROOT } from '../../../../src/base/codec/index.js'
-import { findUncommittedRun } from '../../../../src/engine/replication/execution/resume.js'
-import { listTree, Sandbox } from '../../storage/state/helpers.js'
-import { openStore } from './execution-rig.js'
+import { EMPTY_OUTPUTS_ROOT } from '../../../../src/base/codec/index.ts'
+import { findUncommittedRun } from '../../../../src/engine/replication/execution/resume.ts'
+import { listTree, Sandbox } from '../../storage/state/helpers.ts'
+import { openStore } from './execution-rig.ts'
 
 afterEach(() => void vi.useRealTimers())
 

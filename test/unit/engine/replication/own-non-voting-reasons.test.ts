@@ -2,8 +2,8 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import {
   announceNonVotingReasons,
   findNonVotingReasons
-} from '../../../../src/engine/replication/own-non-voting-reasons.js'
-import type { NonVotingReason } from '../../../../src/network/index.js'
+} from '../../../../src/engine/replication/own-non-voting-reasons.ts'
+import type { NonVotingReason } from '../../../../src/network/index.ts'
 
 const HEALTHY = {
   abstentionCauses: [],

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import type { ConfigApproval, ConsensusConfig } from '../../../../src/base/model/index.js'
-import { BRISK_MS, Pacemaker } from '../../../../src/engine/replication/pacemaker.js'
-import type { NonVotingReason } from '../../../../src/network/index.js'
+import type { ConfigApproval, ConsensusConfig } from '../../../../src/base/model/index.ts'
+import { BRISK_MS, Pacemaker } from '../../../../src/engine/replication/pacemaker.ts'
+import type { NonVotingReason } from '../../../../src/network/index.ts'
 
 const BRISK_LEDGERS = BRISK_MS / 1000
 

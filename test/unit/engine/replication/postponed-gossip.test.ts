@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { encodeConsensusMessage, SIGNING_DOMAINS, signPayload, voteBytes } from '../../../../src/base/codec/index.js'
-import { PostponedGossip } from '../../../../src/engine/replication/driver/postponed-gossip.js'
-import { SIGNERS } from '../../storage/ledger/chain.js'
+import { encodeConsensusMessage, SIGNING_DOMAINS, signPayload, voteBytes } from '../../../../src/base/codec/index.ts'
+import { PostponedGossip } from '../../../../src/engine/replication/driver/postponed-gossip.ts'
+import { SIGNERS } from '../../storage/ledger/chain.ts'
 
 const HASH = '01'.repeat(32)
 

@@ -1,11 +1,11 @@
 import { pino } from 'pino'
 import { describe, expect, it } from 'vitest'
-import { EMPTY_OUTPUTS_ROOT, LIMITS, partHashOf } from '../../../../src/base/codec/index.js'
-import { challengeOf } from '../../../../src/base/codec/user-proof.js'
-import { createKeyPair, Signer } from '../../../../src/base/crypto/index.js'
-import { openProposal } from '../../../../src/engine/replication/driver/proposal-parts.js'
-import { type ProposalDraft, ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.js'
-import { makeSigner, signForward, signInputs, TestUser } from './forwarding/helpers.js'
+import { EMPTY_OUTPUTS_ROOT, LIMITS, partHashOf } from '../../../../src/base/codec/index.ts'
+import { challengeOf } from '../../../../src/base/codec/user-proof.ts'
+import { createKeyPair, Signer } from '../../../../src/base/crypto/index.ts'
+import { openProposal } from '../../../../src/engine/replication/driver/proposal-parts.ts'
+import { type ProposalDraft, ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.ts'
+import { makeSigner, signForward, signInputs, TestUser } from './forwarding/helpers.ts'
 
 const networkId = 'ab'.repeat(32)
 const log = pino({ level: 'silent' })

@@ -2,7 +2,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import {
   ProposalSource,
   type ProposalSourceOptions
-} from '../../../../src/engine/replication/inputs/proposal-source.js'
+} from '../../../../src/engine/replication/inputs/proposal-source.ts'
 
 it.each([
   ['is still in no ledger', 1, 1],

@@ -1,5 +1,5 @@
 import { afterEach, expect, it, vi } from 'vitest'
-import { ProposalTime } from '../../../../src/engine/replication/inputs/proposal-time.js'
+import { ProposalTime } from '../../../../src/engine/replication/inputs/proposal-time.ts'
 
 afterEach(() => void vi.useRealTimers())
 

@@ -1,22 +1,22 @@
 import { describe, expect, it } from 'vitest'
-import type { ExecutionResult, Ledger, LedgerInput } from '../../../../src/base/model/index.js'
-import { CLOCK_KEY } from '../../../../src/base/model/jobs.js'
-import { runningGroupOf, workOf } from '../../../../src/base/model/retry.js'
-import { WIRE } from '../../../../src/base/model/wire.js'
-import type { NodeConfig } from '../../../../src/config/index.js'
-import { closeLedger, nextTip } from '../../../../src/consensus/close-ledger.js'
-import { ForwardBook } from '../../../../src/engine/replication/driver/forward-book.js'
-import { UserProofs } from '../../../../src/engine/replication/driver/user-proofs.js'
-import { ForwardInbox } from '../../../../src/engine/replication/forwarding/inbox.js'
-import { JobClock } from '../../../../src/engine/replication/inputs/job-clock.js'
+import type { ExecutionResult, Ledger, LedgerInput } from '../../../../src/base/model/index.ts'
+import { CLOCK_KEY } from '../../../../src/base/model/jobs.ts'
+import { runningGroupOf, workOf } from '../../../../src/base/model/retry.ts'
+import { WIRE } from '../../../../src/base/model/wire.ts'
+import type { NodeConfig } from '../../../../src/config/index.ts'
+import { closeLedger, nextTip } from '../../../../src/consensus/close-ledger.ts'
+import { ForwardBook } from '../../../../src/engine/replication/driver/forward-book.ts'
+import { UserProofs } from '../../../../src/engine/replication/driver/user-proofs.ts'
+import { ForwardInbox } from '../../../../src/engine/replication/forwarding/inbox.ts'
+import { JobClock } from '../../../../src/engine/replication/inputs/job-clock.ts'
 import {
   ProposalSource,
   type ProposalSourceOptions
-} from '../../../../src/engine/replication/inputs/proposal-source.js'
-import { UserInputs } from '../../../../src/engine/replication/inputs/user-inputs.js'
-import { ConfigDates } from '../../../../src/storage/ledger/config-dates.js'
-import { makeConfig, makeProposal, RESULT } from '../../consensus/helpers.js'
-import { log, makeSigner, makeTip, NETWORK, signInputs, TestUser } from './forwarding/helpers.js'
+} from '../../../../src/engine/replication/inputs/proposal-source.ts'
+import { UserInputs } from '../../../../src/engine/replication/inputs/user-inputs.ts'
+import { ConfigDates } from '../../../../src/storage/ledger/config-dates.ts'
+import { makeConfig, makeProposal, RESULT } from '../../consensus/helpers.ts'
+import { log, makeSigner, makeTip, NETWORK, signInputs, TestUser } from './forwarding/helpers.ts'
 
 const LEDGER_BYTES = 10_000
 const CONFIG = { ...makeConfig(1), ledgerInputBytes: LEDGER_BYTES, wireVersion: WIRE.retries }

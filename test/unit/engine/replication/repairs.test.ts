@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { StateRepair } from '../../../../src/engine/replication/execution/state-repair.js'
-import { LedgerRepair } from '../../../../src/engine/replication/history/ledger-repair.js'
+import { StateRepair } from '../../../../src/engine/replication/execution/state-repair.ts'
+import { LedgerRepair } from '../../../../src/engine/replication/history/ledger-repair.ts'
 
 it('a stop ends the search through a long run of missing ledgers', async () => {
   const stopping = new AbortController()

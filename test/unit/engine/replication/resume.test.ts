@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
-import { EMPTY_OUTPUTS_ROOT } from '../../../../src/base/codec/index.js'
-import type { LedgerHeader } from '../../../../src/base/model/index.js'
-import { findFirstToExecute } from '../../../../src/engine/replication/execution/resume.js'
-import { LedgerStoreError } from '../../../../src/storage/ledger/index.js'
+import { EMPTY_OUTPUTS_ROOT } from '../../../../src/base/codec/index.ts'
+import type { LedgerHeader } from '../../../../src/base/model/index.ts'
+import { findFirstToExecute } from '../../../../src/engine/replication/execution/resume.ts'
+import { LedgerStoreError } from '../../../../src/storage/ledger/index.ts'
 
 const ROOT = 'aa'.repeat(32)
 const OTHER = 'bb'.repeat(32)

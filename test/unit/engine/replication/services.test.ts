@@ -6,15 +6,15 @@ import {
   encodeProposalMessage,
   outputsRootOf,
   proposalHashOf
-} from '../../../../src/base/codec/index.js'
-import { LedgersRequest } from '../../../../src/base/codec/pb/sync.js'
-import { type OwnProposal, ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.js'
-import { fetchOutputs } from '../../../../src/engine/replication/fetch/outputs.js'
-import { ProposalFetcher } from '../../../../src/engine/replication/fetch/proposal-fetcher.js'
-import { serve } from '../../../../src/engine/replication/fetch/services.js'
-import type { Network, RequestHandler, RequestOptions } from '../../../../src/network/index.js'
-import type { LedgerStore } from '../../../../src/storage/ledger/index.js'
-import { makeSigner } from './forwarding/helpers.js'
+} from '../../../../src/base/codec/index.ts'
+import { LedgersRequest } from '../../../../src/base/codec/pb/sync.ts'
+import { type OwnProposal, ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.ts'
+import { fetchOutputs } from '../../../../src/engine/replication/fetch/outputs.ts'
+import { ProposalFetcher } from '../../../../src/engine/replication/fetch/proposal-fetcher.ts'
+import { serve } from '../../../../src/engine/replication/fetch/services.ts'
+import type { Network, RequestHandler, RequestOptions } from '../../../../src/network/index.ts'
+import type { LedgerStore } from '../../../../src/storage/ledger/index.ts'
+import { makeSigner } from './forwarding/helpers.ts'
 
 const log = pino({ level: 'silent' })
 const OUTPUTS = [{ user: 'ab'.repeat(32), content: Buffer.from('the answer') }]

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest'
-import type { Ledger } from '../../../../src/base/model/index.js'
-import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.js'
-import { openProposal } from '../../../../src/engine/replication/driver/proposal-parts.js'
-import { ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.js'
-import { ForwardInbox } from '../../../../src/engine/replication/forwarding/inbox.js'
-import { SignedInputs } from '../../../../src/engine/replication/inputs/signed-inputs.js'
-import { signInput } from '../../../helpers/signed-input.js'
-import { RESULT, TIP, Validator } from '../../consensus/helpers.js'
+import type { Ledger } from '../../../../src/base/model/index.ts'
+import { PendingInputs } from '../../../../src/engine/mempool/pending-inputs.ts'
+import { openProposal } from '../../../../src/engine/replication/driver/proposal-parts.ts'
+import { ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.ts'
+import { ForwardInbox } from '../../../../src/engine/replication/forwarding/inbox.ts'
+import { SignedInputs } from '../../../../src/engine/replication/inputs/signed-inputs.ts'
+import { signInput } from '../../../helpers/signed-input.ts'
+import { RESULT, TIP, Validator } from '../../consensus/helpers.ts'
 import {
   log,
   makeLedger,
@@ -16,7 +16,7 @@ import {
   signForward,
   signInputs,
   TestUser
-} from './forwarding/helpers.js'
+} from './forwarding/helpers.ts'
 
 type Input = ReturnType<typeof signInput>
 

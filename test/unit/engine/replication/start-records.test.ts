@@ -1,11 +1,11 @@
 import { expect, it, onTestFinished } from 'vitest'
-import { fetchStartRecords, wantedFor } from '../../../../src/engine/peers/start-records.js'
-import { serveStart } from '../../../../src/governance/join/join-services.js'
-import type { Network } from '../../../../src/network/index.js'
-import { decodeLinkRecord, LINK_RECORD_BYTES } from '../../../../src/storage/ledger/index.js'
-import { LedgerStore } from '../../../../src/storage/ledger/store.js'
-import { turnOf } from '../../../helpers/slow-sources.js'
-import { certify, GENESIS, log, makeDir, makeLedger } from '../../storage/ledger/chain.js'
+import { fetchStartRecords, wantedFor } from '../../../../src/engine/peers/start-records.ts'
+import { serveStart } from '../../../../src/governance/join/join-services.ts'
+import type { Network } from '../../../../src/network/index.ts'
+import { decodeLinkRecord, LINK_RECORD_BYTES } from '../../../../src/storage/ledger/index.ts'
+import { LedgerStore } from '../../../../src/storage/ledger/store.ts'
+import { turnOf } from '../../../helpers/slow-sources.ts'
+import { certify, GENESIS, log, makeDir, makeLedger } from '../../storage/ledger/chain.ts'
 
 it('a peer that does not end with its records does not fill the memory', async () => {
   const record = new Uint8Array(LINK_RECORD_BYTES)

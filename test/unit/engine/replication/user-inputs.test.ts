@@ -1,11 +1,11 @@
 import { pino } from 'pino'
 import { expect, it } from 'vitest'
-import type { ConsensusConfig, Ledger } from '../../../../src/base/model/index.js'
-import type { NodeConfig } from '../../../../src/config/index.js'
-import type { UserLayer } from '../../../../src/engine/api/engine.js'
-import { UserInputs } from '../../../../src/engine/replication/inputs/user-inputs.js'
-import { ConfigDates } from '../../../../src/storage/ledger/config-dates.js'
-import type { UserNotice } from '../../../../src/users/index.js'
+import type { ConsensusConfig, Ledger } from '../../../../src/base/model/index.ts'
+import type { NodeConfig } from '../../../../src/config/index.ts'
+import type { UserLayer } from '../../../../src/engine/api/engine.ts'
+import { UserInputs } from '../../../../src/engine/replication/inputs/user-inputs.ts'
+import { ConfigDates } from '../../../../src/storage/ledger/config-dates.ts'
+import type { UserNotice } from '../../../../src/users/index.ts'
 
 const SELF = 'aa'.repeat(32)
 const USER = 'bb'.repeat(32)

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest'
-import type { Parts } from '../../../../src/engine/replication/assemble.js'
-import { createEngine } from '../../../../src/engine/replication/verbs.js'
+import type { Parts } from '../../../../src/engine/replication/assemble.ts'
+import { createEngine } from '../../../../src/engine/replication/verbs.ts'
 
 it('stores the outputs that it fetches for a higher layer, and nothing if no peer has them', async () => {
   const outputs = [{ user: '01'.repeat(32), content: Buffer.from('answer') }]

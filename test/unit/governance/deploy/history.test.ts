@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { traceRollbacks } from '../../../../src/governance/deploy/history.js'
-import type { Deployment } from '../../../../src/operator/admin-api/index.js'
-import { IS_LONG } from '../../../helpers/long.js'
+import { traceRollbacks } from '../../../../src/governance/deploy/history.ts'
+import type { Deployment } from '../../../../src/operator/admin-api/index.ts'
+import { IS_LONG } from '../../../helpers/long.ts'
 
 const historyOf = (hashes: string[]): Deployment[] =>
   hashes.filter((hash, index) => hash !== hashes[index - 1]).map((hash, seq) => ({ hash, seq }))

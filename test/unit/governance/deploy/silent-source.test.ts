@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { FileFetch } from '../../../../src/governance/join/fetch-files.js'
-import { type Network, RequestError } from '../../../../src/network/index.js'
+import { FileFetch } from '../../../../src/governance/join/fetch-files.ts'
+import { type Network, RequestError } from '../../../../src/network/index.ts'
 
 const USUAL_FIRST_BYTE_MS = 10_000
 

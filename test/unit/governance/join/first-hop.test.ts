@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
-import { encodeGuestList } from '../../../../src/governance/guests.js'
-import { findAccess } from '../../../../src/governance/join/first-hop.js'
-import { type Network, RequestError } from '../../../../src/network/index.js'
+import { encodeGuestList } from '../../../../src/governance/guests.ts'
+import { findAccess } from '../../../../src/governance/join/first-hop.ts'
+import { type Network, RequestError } from '../../../../src/network/index.ts'
 
 const says = (isClosed: boolean) => async () => encodeGuestList({ guests: [], seq: 1, since: 0, isClosed })
 const silent = () => Promise.reject(new RequestError('timeout', 'no answer'))

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { LIMITS } from '../../../../src/base/codec/index.js'
-import { chooseBase } from '../../../../src/governance/join/join-services.js'
-import { KEPT_FOR_OTHERS } from '../../../../src/storage/ledger/index.js'
+import { LIMITS } from '../../../../src/base/codec/index.ts'
+import { chooseBase } from '../../../../src/governance/join/join-services.ts'
+import { KEPT_FOR_OTHERS } from '../../../../src/storage/ledger/index.ts'
 
 const WINDOW = LIMITS.forwardLedgers
 

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest'
-import { Holdings } from '../../../../src/base/codec/pb/sync.js'
-import { askForOlder } from '../../../../src/engine/peers/holdings.js'
-import { allowQuickStart, SHORT_HISTORY } from '../../../../src/governance/join/quick-start.js'
-import type { Network } from '../../../../src/network/index.js'
-import type { LedgerStore } from '../../../../src/storage/ledger/index.js'
+import { Holdings } from '../../../../src/base/codec/pb/sync.ts'
+import { askForOlder } from '../../../../src/engine/peers/holdings.ts'
+import { allowQuickStart, SHORT_HISTORY } from '../../../../src/governance/join/quick-start.ts'
+import type { Network } from '../../../../src/network/index.ts'
+import type { LedgerStore } from '../../../../src/storage/ledger/index.ts'
 
 it('lets a node vote first only if it wants more than a short history', () => {
   const ledgers = { older: { awaited: null }, first: () => 1, tip: () => ({ seq: 9000 }) } as unknown as LedgerStore

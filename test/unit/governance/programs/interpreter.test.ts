@@ -1,12 +1,12 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { createContractDir, loadConfig } from '../../../../src/config/index.js'
-import { resolveBinary } from '../../../../src/contract/binary.js'
-import { CONTRACT_PATH } from '../../../../src/contract/process/command.js'
-import { findProgram, ProgramStore } from '../../../../src/governance/deploy/store.js'
-import { findDeployedBinary } from '../../../../src/governance/programs/command.js'
-import { makeTempDir } from '../../../helpers/cluster.js'
+import { createContractDir, loadConfig } from '../../../../src/config/index.ts'
+import { resolveBinary } from '../../../../src/contract/binary.ts'
+import { CONTRACT_PATH } from '../../../../src/contract/process/command.ts'
+import { findProgram, ProgramStore } from '../../../../src/governance/deploy/store.ts'
+import { findDeployedBinary } from '../../../../src/governance/programs/command.ts'
+import { makeTempDir } from '../../../helpers/cluster.ts'
 
 const SYSTEM_SHELL = resolveBinary('/nonexistent', 'sh', CONTRACT_PATH)
 const find = (binary: string, original: string) => findDeployedBinary({ binary, args: [] }, original)

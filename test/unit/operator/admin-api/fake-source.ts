@@ -1,4 +1,4 @@
-import { AdminError } from '../../../../src/operator/admin-api/errors.js'
+import { AdminError } from '../../../../src/operator/admin-api/errors.ts'
 import type {
   AdminSource,
   ConfigView,
@@ -7,7 +7,7 @@ import type {
   NodeStatus,
   PeerRow,
   UnlView
-} from '../../../../src/operator/admin-api/index.js'
+} from '../../../../src/operator/admin-api/index.ts'
 
 export const HASH = 'ab'.repeat(32)
 export const KEY = 'cd'.repeat(32)

@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream'
 import { describe, expect, it } from 'vitest'
-import { type Cell, readQueryAnswer } from '../../../../src/operator/admin-api/query.js'
-import { createExporter, type ExportFormat } from '../../../../src/operator/admin-api/query-export.js'
+import { type Cell, readQueryAnswer } from '../../../../src/operator/admin-api/query.ts'
+import { createExporter, type ExportFormat } from '../../../../src/operator/admin-api/query-export.ts'
 
 /** Exports an answer that arrives byte by byte. */
 async function exportLines(format: ExportFormat, lines: string): Promise<string> {

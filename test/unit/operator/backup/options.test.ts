@@ -3,10 +3,10 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { generateIdentity, identityToRecipient } from 'age-encryption'
 import { expect, it } from 'vitest'
-import { readIdentities, readRecipients } from '../../../../src/cli/operator/age-options.js'
-import { parseMountPoints } from '../../../../src/operator/backup/mounts.js'
-import { openDestination } from '../../../../src/operator/backup/rclone.js'
-import { makeDir } from '../../contract/helpers.js'
+import { readIdentities, readRecipients } from '../../../../src/cli/operator/age-options.ts'
+import { parseMountPoints } from '../../../../src/operator/backup/mounts.ts'
+import { openDestination } from '../../../../src/operator/backup/rclone.ts'
+import { makeDir } from '../../contract/helpers.ts'
 
 const secret = await generateIdentity()
 const key = await identityToRecipient(secret)

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import type { ArchiveReader } from '../../../../src/operator/backup/archive.js'
-import { readEntry } from '../../../../src/operator/backup/entries.js'
+import type { ArchiveReader } from '../../../../src/operator/backup/archive.ts'
+import { readEntry } from '../../../../src/operator/backup/entries.ts'
 
 const PROGRAM = `hist/programs/${'ab'.repeat(32)}`
 const archive = { damaged: (words: string) => new Error(words) } as unknown as ArchiveReader

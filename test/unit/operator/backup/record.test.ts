@@ -2,11 +2,11 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync, utimesSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { contractPaths } from '../../../../src/config/index.js'
-import type { BackupResult } from '../../../../src/operator/admin-api/index.js'
-import { readBackupStatus, recordBackup } from '../../../../src/operator/backup/record.js'
-import { examineBackups, examineCopies } from '../../../../src/operator/diagnosis/backups.js'
-import { makeDir } from '../../contract/helpers.js'
+import { contractPaths } from '../../../../src/config/index.ts'
+import type { BackupResult } from '../../../../src/operator/admin-api/index.ts'
+import { readBackupStatus, recordBackup } from '../../../../src/operator/backup/record.ts'
+import { examineBackups, examineCopies } from '../../../../src/operator/diagnosis/backups.ts'
+import { makeDir } from '../../contract/helpers.ts'
 
 const UNIT = readFileSync('cfg/hp-p2p-backup@.service', 'utf8')
 const RESULT = { seq: 7, bytes: 1, path: 'a.hpb' } as BackupResult

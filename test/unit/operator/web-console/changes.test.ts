@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest'
-import type { ConfigApproval } from '../../../../src/base/model/index.js'
-import type { AdminSource, Deployment } from '../../../../src/operator/admin-api/index.js'
-import { followChange, withdrawChange } from '../../../../src/operator/monitoring/console-changes.js'
+import type { ConfigApproval } from '../../../../src/base/model/index.ts'
+import type { AdminSource, Deployment } from '../../../../src/operator/admin-api/index.ts'
+import { followChange, withdrawChange } from '../../../../src/operator/monitoring/console-changes.ts'
 
 const [OLD, NEW] = ['c'.repeat(64), 'd'.repeat(64)]
 const DEPLOY: ConfigApproval = { kind: 'program', hash: NEW }

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { LINK_MS, Tokens } from '../../../../src/operator/web-console/sessions.js'
+import { LINK_MS, Tokens } from '../../../../src/operator/web-console/sessions.ts'
 
 it('a token of the console can be spent once, and only in time', () => {
   vi.useFakeTimers()

@@ -1,8 +1,8 @@
 /** Appends ledgers to the store of argv[2] until it is killed; prints the seq after each synced append. */
 import { writeSync } from 'node:fs'
-import type { LedgerLink } from '../../../../src/storage/ledger/index.js'
-import { LedgerStore } from '../../../../src/storage/ledger/store.js'
-import { certify, GENESIS, input, log, makeLedger, USERS, ZERO } from './chain.js'
+import type { LedgerLink } from '../../../../src/storage/ledger/index.ts'
+import { LedgerStore } from '../../../../src/storage/ledger/store.ts'
+import { certify, GENESIS, input, log, makeLedger, USERS, ZERO } from './chain.ts'
 
 const store = await LedgerStore.open(process.argv[2] as string, { log, history: 40 })
 await store.putGenesis(GENESIS)

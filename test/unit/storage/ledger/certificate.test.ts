@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest'
-import type { Certificate } from '../../../../src/base/model/index.js'
-import { quorumOf } from '../../../../src/consensus/quorum.js'
-import { checkCertificateSignatures } from '../../../../src/storage/ledger/certificate.js'
-import { checkClosedLedger, checkClosing } from '../../../../src/storage/ledger/index.js'
-import { decodeCertificate, encodeCertificate, verifyCertificate } from '../../../helpers/certificates.js'
-import { certify, GENESIS, makeLedger, SIGNERS, USERS, ZERO } from './chain.js'
+import type { Certificate } from '../../../../src/base/model/index.ts'
+import { quorumOf } from '../../../../src/consensus/quorum.ts'
+import { checkCertificateSignatures } from '../../../../src/storage/ledger/certificate.ts'
+import { checkClosedLedger, checkClosing } from '../../../../src/storage/ledger/index.ts'
+import { decodeCertificate, encodeCertificate, verifyCertificate } from '../../../helpers/certificates.ts'
+import { certify, GENESIS, makeLedger, SIGNERS, USERS, ZERO } from './chain.ts'
 
 const { unl, threshold } = GENESIS.config
 const { networkId } = ZERO.header

@@ -12,8 +12,8 @@ import {
   signingBytes,
   usersHashOf,
   voteBytes
-} from '../../../../src/base/codec/index.js'
-import { blake3Hex, createKeyPair, Signer } from '../../../../src/base/crypto/index.js'
+} from '../../../../src/base/codec/index.ts'
+import { blake3Hex, createKeyPair, Signer } from '../../../../src/base/crypto/index.ts'
 import type {
   AgreedResult,
   Certificate,
@@ -23,9 +23,9 @@ import type {
   LedgerInput,
   UserOutput,
   VoteKind
-} from '../../../../src/base/model/index.js'
-import type { LedgerLink, LedgerStore } from '../../../../src/storage/ledger/index.js'
-import { quickDir } from '../../../helpers/quick-dir.js'
+} from '../../../../src/base/model/index.ts'
+import type { LedgerLink, LedgerStore } from '../../../../src/storage/ledger/index.ts'
+import { quickDir } from '../../../helpers/quick-dir.ts'
 
 export const log = pino({ level: 'silent' })
 

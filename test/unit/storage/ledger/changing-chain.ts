@@ -1,9 +1,9 @@
-import { outputsRootOf } from '../../../../src/base/codec/index.js'
-import type { Signer } from '../../../../src/base/crypto/index.js'
-import type { ConsensusConfig } from '../../../../src/base/model/index.js'
-import { encodeLinkRecord, type LedgerLink } from '../../../../src/storage/ledger/index.js'
-import { LedgerStore } from '../../../../src/storage/ledger/store.js'
-import { type Closed, certify, GENESIS, log, makeChain, makeConfig, makeLedger, SIGNERS, ZERO } from './chain.js'
+import { outputsRootOf } from '../../../../src/base/codec/index.ts'
+import type { Signer } from '../../../../src/base/crypto/index.ts'
+import type { ConsensusConfig } from '../../../../src/base/model/index.ts'
+import { encodeLinkRecord, type LedgerLink } from '../../../../src/storage/ledger/index.ts'
+import { LedgerStore } from '../../../../src/storage/ledger/store.ts'
+import { type Closed, certify, GENESIS, log, makeChain, makeConfig, makeLedger, SIGNERS, ZERO } from './chain.ts'
 
 /** A closed ledger with the config and the signers that were in force for it. */
 export interface Step extends Closed {

@@ -1,13 +1,13 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { genesisLedger, ledgerHashOf } from '../../../../src/base/codec/index.js'
-import type { Ledger, LedgerInput } from '../../../../src/base/model/index.js'
-import { findTaken, knowsLiveBatches, linkAfter, recordsOf } from '../../../../src/consensus/dedup-log.js'
-import { verifyChain } from '../../../../src/storage/ledger/index.js'
-import { buildRecovery } from '../../../../src/storage/ledger/recovery.js'
-import { LedgerStore } from '../../../../src/storage/ledger/store.js'
-import { view } from '../../../../src/storage/ledger/views.js'
-import { type BatchParts, signRequests } from '../../../helpers/request-batch.js'
-import { certify, GENESIS, log, makeDir, makeLedger, SIGNERS } from './chain.js'
+import { genesisLedger, ledgerHashOf } from '../../../../src/base/codec/index.ts'
+import type { Ledger, LedgerInput } from '../../../../src/base/model/index.ts'
+import { findTaken, knowsLiveBatches, linkAfter, recordsOf } from '../../../../src/consensus/dedup-log.ts'
+import { verifyChain } from '../../../../src/storage/ledger/index.ts'
+import { buildRecovery } from '../../../../src/storage/ledger/recovery.ts'
+import { LedgerStore } from '../../../../src/storage/ledger/store.ts'
+import { view } from '../../../../src/storage/ledger/views.ts'
+import { type BatchParts, signRequests } from '../../../helpers/request-batch.ts'
+import { certify, GENESIS, log, makeDir, makeLedger, SIGNERS } from './chain.ts'
 
 const user = SIGNERS[6]!
 const START_MS = 1_700_000_000_000

@@ -1,10 +1,10 @@
 import { expect, it, onTestFinished } from 'vitest'
-import { genesisLedger } from '../../../../src/base/codec/index.js'
-import type { LedgerInput } from '../../../../src/base/model/index.js'
-import { verifyChain } from '../../../../src/storage/ledger/index.js'
-import { LedgerStore } from '../../../../src/storage/ledger/store.js'
-import { signInput } from '../../../helpers/signed-input.js'
-import { certify, GENESIS, input, log, makeDir, makeLedger, SIGNERS } from './chain.js'
+import { genesisLedger } from '../../../../src/base/codec/index.ts'
+import type { LedgerInput } from '../../../../src/base/model/index.ts'
+import { verifyChain } from '../../../../src/storage/ledger/index.ts'
+import { LedgerStore } from '../../../../src/storage/ledger/store.ts'
+import { signInput } from '../../../helpers/signed-input.ts'
+import { certify, GENESIS, input, log, makeDir, makeLedger, SIGNERS } from './chain.ts'
 
 const user = SIGNERS[6]!
 const sign = (nonce: number, maxSeq = 10, text = 'pay 1') => signInput(user, text, nonce, maxSeq)

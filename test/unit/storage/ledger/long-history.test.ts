@@ -1,13 +1,13 @@
 /** What keeps the cost of verifying a history of years within bounds. */
 import { ClassicLevel } from 'classic-level'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { DAY_MS } from '../../../../src/base/util/duration.js'
-import { contractPaths } from '../../../../src/config/index.js'
-import { scrubPeriodMs } from '../../../../src/engine/replication/history/scrub.js'
-import { withLedgerStore } from '../../../../src/engine/replication/stopped.js'
-import { verifyChain } from '../../../../src/storage/ledger/index.js'
-import { makeDir } from './chain.js'
-import { fillStore, makeChangingChain } from './changing-chain.js'
+import { DAY_MS } from '../../../../src/base/util/duration.ts'
+import { contractPaths } from '../../../../src/config/index.ts'
+import { scrubPeriodMs } from '../../../../src/engine/replication/history/scrub.ts'
+import { withLedgerStore } from '../../../../src/engine/replication/stopped.ts'
+import { verifyChain } from '../../../../src/storage/ledger/index.ts'
+import { makeDir } from './chain.ts'
+import { fillStore, makeChangingChain } from './changing-chain.ts'
 
 const LENGTH = 20
 

@@ -1,18 +1,18 @@
 import { dirname, join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { decodeGenesis, EMPTY_OUTPUTS_ROOT, encodeGenesis, ledgerHashOf } from '../../../../src/base/codec/index.js'
-import type { Signer } from '../../../../src/base/crypto/index.js'
-import type { Hash, Ledger, LedgerHeader } from '../../../../src/base/model/index.js'
-import { WIRE } from '../../../../src/base/model/wire.js'
-import { exportLedgers, importLedgers, verifyExport } from '../../../../src/operator/backup/ledger-file.js'
+import { decodeGenesis, EMPTY_OUTPUTS_ROOT, encodeGenesis, ledgerHashOf } from '../../../../src/base/codec/index.ts'
+import type { Signer } from '../../../../src/base/crypto/index.ts'
+import type { Hash, Ledger, LedgerHeader } from '../../../../src/base/model/index.ts'
+import { WIRE } from '../../../../src/base/model/wire.ts'
+import { exportLedgers, importLedgers, verifyExport } from '../../../../src/operator/backup/ledger-file.ts'
 import {
   buildRecovery,
   checkClosedLedger,
   encodeLinkRecord,
   verifyChain
-} from '../../../../src/storage/ledger/index.js'
-import { LedgerStore } from '../../../../src/storage/ledger/store.js'
-import { type Closed, certify, GENESIS, log, makeChain, makeDir, makeLedger, SIGNERS, USERS } from './chain.js'
+} from '../../../../src/storage/ledger/index.ts'
+import { LedgerStore } from '../../../../src/storage/ledger/store.ts'
+import { type Closed, certify, GENESIS, log, makeChain, makeDir, makeLedger, SIGNERS, USERS } from './chain.ts'
 
 const SURVIVORS = SIGNERS.slice(0, 2)
 const keysOf = (signers: Signer[]) => signers.map(({ publicKey }) => publicKey)

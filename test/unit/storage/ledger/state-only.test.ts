@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import { EMPTY_OUTPUTS_ROOT, genesisLedger } from '../../../../src/base/codec/index.js'
-import type { ConsensusConfig } from '../../../../src/base/model/index.js'
-import { WIRE } from '../../../../src/base/model/wire.js'
-import { checkClosedLedger } from '../../../../src/storage/ledger/check.js'
-import { certify, GENESIS, makeLedger } from './chain.js'
+import { EMPTY_OUTPUTS_ROOT, genesisLedger } from '../../../../src/base/codec/index.ts'
+import type { ConsensusConfig } from '../../../../src/base/model/index.ts'
+import { WIRE } from '../../../../src/base/model/wire.ts'
+import { checkClosedLedger } from '../../../../src/storage/ledger/check.ts'
+import { certify, GENESIS, makeLedger } from './chain.ts'
 
 const SEPARATE = { interface: 'hotpocket', wireVersion: WIRE.separateOutputs } as const
 

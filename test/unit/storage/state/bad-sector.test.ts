@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { Sandbox } from './helpers.js'
+import { Sandbox } from './helpers.ts'
 
 /** Reading these files fails as where a sector of the disk is bad; another file in their place is sound. */
 const bad = new Set<string>()

@@ -1,11 +1,11 @@
 import fs from 'node:fs'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import * as fileIo from '../../../../src/base/util/file-io.js'
-import type { StateStore } from '../../../../src/storage/state/index.js'
-import { NEEDS_LINUX } from '../../../helpers/needs.js'
-import { DISK_DIR, makeBytes, Sandbox } from './helpers.js'
+import * as fileIo from '../../../../src/base/util/file-io.ts'
+import type { StateStore } from '../../../../src/storage/state/index.ts'
+import { NEEDS_LINUX } from '../../../helpers/needs.ts'
+import { DISK_DIR, makeBytes, Sandbox } from './helpers.ts'
 
-vi.mock('../../../../src/base/util/file-io.js', async (original) => ({ ...(await original<object>()) }))
+vi.mock('../../../../src/base/util/file-io.ts', async (original) => ({ ...(await original<object>()) }))
 
 const FILES = 20
 const HOUR_MS = 3_600_000

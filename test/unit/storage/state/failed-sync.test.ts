@@ -1,14 +1,14 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import { expect, it, vi } from 'vitest'
-import { NEEDS_LINUX } from '../../../helpers/needs.js'
+import { NEEDS_LINUX } from '../../../helpers/needs.ts'
 
 /** Called before files are synced. */
 let onSync: ((dir: string, paths: ReadonlySet<string>) => void) | undefined
 /** Called after a small file was replaced. */
 let onReplaced: ((file: string) => void) | undefined
-vi.mock('../../../../src/storage/state/disk/files.js', async (original) => {
-  const real = (await original()) as typeof import('../../../../src/storage/state/disk/files.js')
+vi.mock('../../../../src/storage/state/disk/files.ts', async (original) => {
+  const real = (await original()) as typeof import('../../../../src/storage/state/disk/files.ts')
   return {
     ...real,
     syncPaths: async (dir: string, paths: ReadonlySet<string>, max?: number) => {
@@ -17,8 +17,8 @@ vi.mock('../../../../src/storage/state/disk/files.js', async (original) => {
     }
   }
 })
-vi.mock('../../../../src/base/util/durable-file.js', async (original) => {
-  const real = (await original()) as typeof import('../../../../src/base/util/durable-file.js')
+vi.mock('../../../../src/base/util/durable-file.ts', async (original) => {
+  const real = (await original()) as typeof import('../../../../src/base/util/durable-file.ts')
   return {
     ...real,
     replaceFile: async (...[file, ...rest]: Parameters<typeof real.replaceFile>) => {
@@ -29,12 +29,12 @@ vi.mock('../../../../src/base/util/durable-file.js', async (original) => {
 })
 // The journal takes hold of this function when it is loaded.
 const fdatasync = vi.spyOn(fs, 'fdatasync')
-const { StagingArea } = await import('../../../../src/storage/state/snapshot/staging.js')
-const { ChunkPack } = await import('../../../../src/storage/state/snapshot/pack.js')
-const { hashFile } = await import('../../../../src/storage/state/scan/hash-file.js')
-const { SnapshotJournal } = await import('../../../../src/storage/state/snapshot/journal.js')
-const { Pacer } = await import('../../../../src/base/util/pacer.js')
-const { makeBytes, Sandbox } = await import('./helpers.js')
+const { StagingArea } = await import('../../../../src/storage/state/snapshot/staging.ts')
+const { ChunkPack } = await import('../../../../src/storage/state/snapshot/pack.ts')
+const { hashFile } = await import('../../../../src/storage/state/scan/hash-file.ts')
+const { SnapshotJournal } = await import('../../../../src/storage/state/snapshot/journal.ts')
+const { Pacer } = await import('../../../../src/base/util/pacer.ts')
+const { makeBytes, Sandbox } = await import('./helpers.ts')
 
 /** The system drops what it could not write, says so once, and then takes the files for written. */
 function failOnce(isMeant: (dir: string) => boolean, lose: () => void): void {

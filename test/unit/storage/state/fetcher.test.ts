@@ -1,9 +1,9 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, it } from 'vitest'
-import { blake3Hex } from '../../../../src/base/crypto/index.js'
-import { type FetchChunks, fetchAll, REQUEST_CHUNKS_MAX } from '../../../../src/storage/state/copy/fetcher.js'
-import type { ChunkWant } from '../../../../src/storage/state/tree/chunks.js'
-import { collectGarbage } from '../../../helpers/collect-garbage.js'
+import { blake3Hex } from '../../../../src/base/crypto/index.ts'
+import { type FetchChunks, fetchAll, REQUEST_CHUNKS_MAX } from '../../../../src/storage/state/copy/fetcher.ts'
+import type { ChunkWant } from '../../../../src/storage/state/tree/chunks.ts'
+import { collectGarbage } from '../../../helpers/collect-garbage.ts'
 
 const bytes = Buffer.from('content')
 const want = (path: string): ChunkWant => ({ path, level: 0, index: 0, hash: blake3Hex(bytes), bytes: bytes.length })

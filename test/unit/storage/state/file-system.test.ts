@@ -2,10 +2,10 @@ import fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { explainNoRoom, findLacks, type StateStore, syncState } from '../../../../src/storage/state/index.js'
-import { NEEDS_LINUX } from '../../../helpers/needs.js'
-import { canMountDisks, mountFoldingDisk, mountSmallDisk, releaseDisk } from '../../../helpers/small-disk.js'
-import { log, Sandbox } from './helpers.js'
+import { explainNoRoom, findLacks, type StateStore, syncState } from '../../../../src/storage/state/index.ts'
+import { NEEDS_LINUX } from '../../../helpers/needs.ts'
+import { canMountDisks, mountFoldingDisk, mountSmallDisk, releaseDisk } from '../../../helpers/small-disk.ts'
+import { log, Sandbox } from './helpers.ts'
 
 const dirs: string[] = []
 function makeDir(): string {

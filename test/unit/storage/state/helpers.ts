@@ -2,11 +2,11 @@ import fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { type Logger, pino } from 'pino'
-import { makeUniqueDirSync } from '../../../../src/base/util/unique-dir.js'
-import { hasTrueTimes } from '../../../../src/storage/state/scan/file-times.js'
-import type { StateStoreOptions } from '../../../../src/storage/state/store.js'
-import { StateStore } from '../../../../src/storage/state/store.js'
-import { blockHash, blockLength, type FileNode, findNode } from '../../../../src/storage/state/tree/tree.js'
+import { makeUniqueDirSync } from '../../../../src/base/util/unique-dir.ts'
+import { hasTrueTimes } from '../../../../src/storage/state/scan/file-times.ts'
+import type { StateStoreOptions } from '../../../../src/storage/state/store.ts'
+import { StateStore } from '../../../../src/storage/state/store.ts'
+import { blockHash, blockLength, type FileNode, findNode } from '../../../../src/storage/state/tree/tree.ts'
 
 export const log: Logger = pino({ level: 'silent' })
 
@@ -16,7 +16,7 @@ export const MEMORY_DIR: string | undefined =
 /** For tests that need a file system whose times count. */
 export const DISK_DIR: string = hasTrueTimes(tmpdir()) ? tmpdir() : '/var/tmp'
 
-export { quickDir } from '../../../helpers/quick-dir.js'
+export { quickDir } from '../../../helpers/quick-dir.ts'
 
 export class Sandbox {
   readonly dir: string

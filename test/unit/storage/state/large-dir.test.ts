@@ -1,11 +1,11 @@
 import { beforeAll, expect, it, vi } from 'vitest'
-import { blake3, blake3Hex } from '../../../../src/base/crypto/index.js'
-import type { DirNode, TreeNode } from '../../../../src/storage/state/tree/tree.js'
+import { blake3, blake3Hex } from '../../../../src/base/crypto/index.ts'
+import type { DirNode, TreeNode } from '../../../../src/storage/state/tree/tree.ts'
 
 /** Entries that were encoded. */
 let encoded = 0
-vi.mock('../../../../src/storage/state/tree/tree.js', async (original) => {
-  const real = (await original()) as typeof import('../../../../src/storage/state/tree/tree.js')
+vi.mock('../../../../src/storage/state/tree/tree.ts', async (original) => {
+  const real = (await original()) as typeof import('../../../../src/storage/state/tree/tree.ts')
   return {
     ...real,
     encodeListing: (children: Iterable<readonly [string, TreeNode]>) => {
@@ -15,13 +15,13 @@ vi.mock('../../../../src/storage/state/tree/tree.js', async (original) => {
     }
   }
 })
-const { hashList } = await import('../../../../src/storage/state/tree/block-hashes.js')
-const { chunkOfNode } = await import('../../../../src/storage/state/tree/chunks.js')
-const { makeDir, updateDir } = await import('../../../../src/storage/state/tree/directory.js')
-const { Pacer } = await import('../../../../src/base/util/pacer.js')
-const { BLOCK_BYTES, LIST_FANOUT } = await import('../../../../src/storage/state/disk/limits.js')
-const { blockCount, encodeListing, makeFile } = await import('../../../../src/storage/state/tree/tree.js')
-const { hashContent } = await import('./naive-root.js')
+const { hashList } = await import('../../../../src/storage/state/tree/block-hashes.ts')
+const { chunkOfNode } = await import('../../../../src/storage/state/tree/chunks.ts')
+const { makeDir, updateDir } = await import('../../../../src/storage/state/tree/directory.ts')
+const { Pacer } = await import('../../../../src/base/util/pacer.ts')
+const { BLOCK_BYTES, LIST_FANOUT } = await import('../../../../src/storage/state/disk/limits.ts')
+const { blockCount, encodeListing, makeFile } = await import('../../../../src/storage/state/tree/tree.ts')
+const { hashContent } = await import('./naive-root.ts')
 
 const ENTRIES = 20_000
 let dir: DirNode

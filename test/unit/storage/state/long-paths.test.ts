@@ -2,8 +2,8 @@ import { execFileSync } from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { NEEDS_LINUX } from '../../../helpers/needs.js'
-import { listTree, Sandbox } from './helpers.js'
+import { NEEDS_LINUX } from '../../../helpers/needs.ts'
+import { listTree, Sandbox } from './helpers.ts'
 
 // A deep node directory leaves the state as little of Linux's 4,096 bytes as macOS has in all.
 it('a path that the state may have and the system may not is refused, and undone', NEEDS_LINUX, async () => {

@@ -1,7 +1,7 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { needs } from '../../../helpers/needs.js'
-import { MEMORY_DIR, Sandbox } from './helpers.js'
+import { needs } from '../../../helpers/needs.ts'
+import { MEMORY_DIR, Sandbox } from './helpers.ts'
 
 /** Reads a page through a shared mapping, then writes it: what databases do that write their files as memory. */
 const CHANGE = `

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import { Pacer } from '../../../../src/base/util/pacer.js'
-import { measureTree } from '../../../../src/storage/state/tree/measure.js'
-import { NameMap } from '../../../../src/storage/state/tree/name-map.js'
-import type { DirNode, TreeNode } from '../../../../src/storage/state/tree/tree.js'
+import { Pacer } from '../../../../src/base/util/pacer.ts'
+import { measureTree } from '../../../../src/storage/state/tree/measure.ts'
+import { NameMap } from '../../../../src/storage/state/tree/name-map.ts'
+import type { DirNode, TreeNode } from '../../../../src/storage/state/tree/tree.ts'
 
 it('measuring a changed state looks only at the files around the change', async () => {
   let looks = 0

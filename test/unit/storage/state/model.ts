@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import fc from 'fast-check'
-import { makeBytes } from './helpers.js'
+import { makeBytes } from './helpers.ts'
 
 /** A random change of a directory tree; names are few, so that changes meet. */
 export type Mutation =

@@ -1,7 +1,7 @@
 /** The root as protocols/state.md defines it. This shares nothing with src/storage/state, and remembers nothing. */
 import fs from 'node:fs'
 import path from 'node:path'
-import { blake3 } from '../../../../src/base/crypto/index.js'
+import { blake3 } from '../../../../src/base/crypto/index.ts'
 
 function cut(bytes: Buffer, length: number): Buffer[] {
   return Array.from({ length: Math.ceil(bytes.length / length) }, (_, at) =>

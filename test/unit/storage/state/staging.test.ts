@@ -4,8 +4,8 @@ import path from 'node:path'
 import { expect, test, vi } from 'vitest'
 
 const synced: string[] = []
-vi.mock('../../../../src/storage/state/disk/files.js', async (original) => {
-  const real = (await original()) as typeof import('../../../../src/storage/state/disk/files.js')
+vi.mock('../../../../src/storage/state/disk/files.ts', async (original) => {
+  const real = (await original()) as typeof import('../../../../src/storage/state/disk/files.ts')
   return {
     ...real,
     syncPaths: async (dir: string, paths: ReadonlySet<string>, max?: number) => {
@@ -14,9 +14,9 @@ vi.mock('../../../../src/storage/state/disk/files.js', async (original) => {
     }
   }
 })
-const { StagingArea } = await import('../../../../src/storage/state/snapshot/staging.js')
-const { hashFile } = await import('../../../../src/storage/state/scan/hash-file.js')
-const { Pacer } = await import('../../../../src/base/util/pacer.js')
+const { StagingArea } = await import('../../../../src/storage/state/snapshot/staging.ts')
+const { hashFile } = await import('../../../../src/storage/state/scan/hash-file.ts')
+const { Pacer } = await import('../../../../src/base/util/pacer.ts')
 
 test('a staged file that lacks a block is never committed', async () => {
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'holes-'))

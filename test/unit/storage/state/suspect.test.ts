@@ -4,8 +4,8 @@ import { expect, it, vi } from 'vitest'
 
 /** Called while a large file is copied beside the snapshot. */
 let onCopy: (() => Promise<unknown>) | undefined
-vi.mock('../../../../src/storage/state/disk/copy-file.js', async (original) => {
-  const real = (await original()) as typeof import('../../../../src/storage/state/disk/copy-file.js')
+vi.mock('../../../../src/storage/state/disk/copy-file.ts', async (original) => {
+  const real = (await original()) as typeof import('../../../../src/storage/state/disk/copy-file.ts')
   return {
     copyFile: async (source: string, copy: string) => {
       await real.copyFile(source, copy)
@@ -13,8 +13,8 @@ vi.mock('../../../../src/storage/state/disk/copy-file.js', async (original) => {
     }
   }
 })
-const { StateStore } = await import('../../../../src/storage/state/store.js')
-const { log, makeBytes, readBlock, Sandbox } = await import('./helpers.js')
+const { StateStore } = await import('../../../../src/storage/state/store.ts')
+const { log, makeBytes, readBlock, Sandbox } = await import('./helpers.ts')
 
 it('carries no older change out after a large file that was committed while a peer met damage', async () => {
   const box = new Sandbox()

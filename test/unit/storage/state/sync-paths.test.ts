@@ -1,9 +1,9 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { syncPaths } from '../../../../src/storage/state/disk/files.js'
-import { NEEDS_LINUX } from '../../../helpers/needs.js'
-import { Sandbox } from './helpers.js'
+import { syncPaths } from '../../../../src/storage/state/disk/files.ts'
+import { NEEDS_LINUX } from '../../../helpers/needs.ts'
+import { Sandbox } from './helpers.ts'
 
 let box: Sandbox
 

@@ -1,10 +1,10 @@
 import fs from 'node:fs'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { syncPath } from '../../../../src/storage/state/disk/files.js'
-import { TreeWriter } from '../../../../src/storage/state/snapshot/writer.js'
-import { Sandbox } from './helpers.js'
+import { syncPath } from '../../../../src/storage/state/disk/files.ts'
+import { TreeWriter } from '../../../../src/storage/state/snapshot/writer.ts'
+import { Sandbox } from './helpers.ts'
 
-vi.mock('../../../../src/storage/state/disk/files.js', { spy: true })
+vi.mock('../../../../src/storage/state/disk/files.ts', { spy: true })
 
 // The power cuts on XFS do not reveal a lack of this sync.
 it('syncs the copy of a linked file before that replaces the durable one', async () => {

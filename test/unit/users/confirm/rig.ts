@@ -1,25 +1,25 @@
 /** Validators with the real service `confirm` and real user ports, around ledgers and a peer network in memory. */
 import { pino } from 'pino'
 import { onTestFinished } from 'vitest'
-import { encodeFrame, NO_ID } from '../../../../src/base/codec/frames.js'
-import type { Signer } from '../../../../src/base/crypto/index.js'
-import type { RequestHandler } from '../../../../src/network/requests/server.js'
-import { ConfirmCalls } from '../../../../src/users/confirm/service/confirm-calls.js'
-import { createSubscribeCalls } from '../../../../src/users/events/by-web-socket.js'
-import { readState } from '../../../../src/users/events/service/read-state.js'
+import { encodeFrame, NO_ID } from '../../../../src/base/codec/frames.ts'
+import type { Signer } from '../../../../src/base/crypto/index.ts'
+import type { RequestHandler } from '../../../../src/network/requests/server.ts'
+import { ConfirmCalls } from '../../../../src/users/confirm/service/confirm-calls.ts'
+import { createSubscribeCalls } from '../../../../src/users/events/by-web-socket.ts'
+import { readState } from '../../../../src/users/events/service/read-state.ts'
 import {
   type CallService,
   createPrototypeProtocol,
   ReadError,
   type Reads,
   RequestCalls
-} from '../../../../src/users/index.js'
-import type { Submission } from '../../../../src/users/requests/types.js'
-import type { Call } from '../../../../src/users/websocket/calls.js'
-import { type Carry, PaperNodes } from '../../client/paper-nodes.js'
-import { MemoryArchive, startNode, timeOf } from '../events/rig.js'
-import { startServer } from '../helpers.js'
-import { PaperNetwork, signersOf } from '../requests/rig.js'
+} from '../../../../src/users/index.ts'
+import type { Submission } from '../../../../src/users/requests/types.ts'
+import type { Call } from '../../../../src/users/websocket/calls.ts'
+import { type Carry, PaperNodes } from '../../client/paper-nodes.ts'
+import { MemoryArchive, startNode, timeOf } from '../events/rig.ts'
+import { startServer } from '../helpers.ts'
+import { PaperNetwork, signersOf } from '../requests/rig.ts'
 
 /** Serves a call in place of an honest node. `ask` gives the honest answer to any body. */
 export type Cheat = (call: Call, body: Buffer, ask: (body: Buffer) => Promise<Buffer>) => unknown

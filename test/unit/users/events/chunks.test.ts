@@ -1,8 +1,8 @@
 import { expect, it, vi } from 'vitest'
-import { JSON_LINES } from '../../../../src/users/events/by-web-socket.js'
-import { ALL_TOPICS, choose } from '../../../../src/users/events/choice.js'
-import { Chunks } from '../../../../src/users/events/chunks.js'
-import { LedgerEvents } from '../../../../src/users/events/ledger-events.js'
+import { JSON_LINES } from '../../../../src/users/events/by-web-socket.ts'
+import { ALL_TOPICS, choose } from '../../../../src/users/events/choice.ts'
+import { Chunks } from '../../../../src/users/events/chunks.ts'
+import { LedgerEvents } from '../../../../src/users/events/ledger-events.ts'
 
 it('selects the events of a large ledger once for each choice, however many chunks they fill', () => {
   const user = 'ab'.repeat(32)

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { CHUNK_BYTES } from '../../../../src/users/events/chunks.js'
-import { SUMMARIZED_LEDGERS } from '../../../../src/users/events/summaries.js'
-import { Random } from '../../../sim/random.js'
-import { MemoryArchive, pass, startNode, timeOf } from './rig.js'
+import { CHUNK_BYTES } from '../../../../src/users/events/chunks.ts'
+import { SUMMARIZED_LEDGERS } from '../../../../src/users/events/summaries.ts'
+import { Random } from '../../../sim/random.ts'
+import { MemoryArchive, pass, startNode, timeOf } from './rig.ts'
 
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())

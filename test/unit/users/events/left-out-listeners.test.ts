@@ -1,10 +1,10 @@
 import type { Logger } from 'pino'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import type { Ledger, ProposalUser } from '../../../../src/base/model/index.js'
-import { LeftOutListeners } from '../../../../src/engine/replication/inputs/left-out-listeners.js'
-import { createPrototypeProtocol } from '../../../../src/users/index.js'
-import type { ProtocolLink } from '../../../../src/users/server/user-protocol.js'
-import { makeConfig } from '../../consensus/helpers.js'
+import type { Ledger, ProposalUser } from '../../../../src/base/model/index.ts'
+import { LeftOutListeners } from '../../../../src/engine/replication/inputs/left-out-listeners.ts'
+import { createPrototypeProtocol } from '../../../../src/users/index.ts'
+import type { ProtocolLink } from '../../../../src/users/server/user-protocol.ts'
+import { makeConfig } from '../../consensus/helpers.ts'
 
 it('a user is told when the ledgers keep leaving them out, and when that is over', () => {
   vi.useFakeTimers()

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { checkEvents } from '../../../../src/base/codec/events/list.js'
+import { checkEvents } from '../../../../src/base/codec/events/list.ts'
 
 const KEY = 'a'.repeat(64)
 const nested = (depth: number) => `a ${'['.repeat(depth)}${']'.repeat(depth)}\n`

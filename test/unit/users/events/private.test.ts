@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { LedgerEvents } from '../../../../src/users/events/ledger-events.js'
-import { MemoryArchive, pass, startNode } from './rig.js'
+import { LedgerEvents } from '../../../../src/users/events/ledger-events.ts'
+import { MemoryArchive, pass, startNode } from './rig.ts'
 
 const ADA = 'a'.repeat(64)
 const BOB = 'b'.repeat(64)

@@ -2,12 +2,12 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type Logger, pino } from 'pino'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import type { ConsensusConfig } from '../../../../src/base/model/index.js'
-import { parseContractJson } from '../../../../src/cli/project/contract-json.js'
-import type { PublicTopics } from '../../../../src/users/events/choice.js'
-import { ListedTopics } from '../../../../src/users/events/service/listed-topics.js'
-import { makeTempDir } from '../../../helpers/cluster.js'
-import { MemoryArchive, pass, startNode } from './rig.js'
+import type { ConsensusConfig } from '../../../../src/base/model/index.ts'
+import { parseContractJson } from '../../../../src/cli/project/contract-json.ts'
+import type { PublicTopics } from '../../../../src/users/events/choice.ts'
+import { ListedTopics } from '../../../../src/users/events/service/listed-topics.ts'
+import { makeTempDir } from '../../../helpers/cluster.ts'
+import { MemoryArchive, pass, startNode } from './rig.ts'
 
 const [ADA, EVE] = ['a'.repeat(64), 'e'.repeat(64)]
 const listOf = (...patterns: string[]): PublicTopics => ({ id: patterns.join(), patterns })

@@ -1,10 +1,10 @@
 /** A node's side of the events around an archive in memory, and subscribers that note what they get. */
 import { pino } from 'pino'
 import { onTestFinished, vi } from 'vitest'
-import { parseCursor } from '../../../../src/base/codec/events/cursor.js'
-import { ALL_TOPICS } from '../../../../src/users/events/choice.js'
-import { EventLog } from '../../../../src/users/events/event-log.js'
-import { EventHub, type EventHubOptions } from '../../../../src/users/events/hub.js'
+import { parseCursor } from '../../../../src/base/codec/events/cursor.ts'
+import { ALL_TOPICS } from '../../../../src/users/events/choice.ts'
+import { EventLog } from '../../../../src/users/events/event-log.ts'
+import { EventHub, type EventHubOptions } from '../../../../src/users/events/hub.ts'
 import type {
   EventArchive,
   EventFilter,
@@ -12,7 +12,7 @@ import type {
   Refusal,
   StreamFormat,
   Subscriber
-} from '../../../../src/users/events/types.js'
+} from '../../../../src/users/events/types.ts'
 
 export interface Heard {
   type: string

@@ -1,7 +1,7 @@
 import { pino } from 'pino'
 import { expect, it } from 'vitest'
-import type { ConsensusConfig } from '../../../../src/base/model/index.js'
-import { watchExpiries } from '../../../../src/users/hotpocket/service/expiry-warning.js'
+import type { ConsensusConfig } from '../../../../src/base/model/index.ts'
+import { watchExpiries } from '../../../../src/users/hotpocket/service/expiry-warning.ts'
 
 it('an expired input is blamed on the ledger rate once, and only where ledgers may be quick', () => {
   const lines: string[] = []

@@ -1,14 +1,14 @@
 import { pino } from 'pino'
 import { expect, it } from 'vitest'
-import { CONFIG_RANGES } from '../../../../src/base/codec/limits.js'
-import { createKeyPair } from '../../../../src/base/crypto/index.js'
-import type { ConsensusConfig } from '../../../../src/base/model/index.js'
-import { applyPatch } from '../../../../src/contract/hotpocket/patch.js'
+import { CONFIG_RANGES } from '../../../../src/base/codec/limits.ts'
+import { createKeyPair } from '../../../../src/base/crypto/index.ts'
+import type { ConsensusConfig } from '../../../../src/base/model/index.ts'
+import { applyPatch } from '../../../../src/contract/hotpocket/patch.ts'
 import {
   LedgerQueries,
   type LedgerQueriesOptions,
   QUERY_LIMITS
-} from '../../../../src/users/hotpocket/service/ledger-queries.js'
+} from '../../../../src/users/hotpocket/service/ledger-queries.ts'
 
 const HASH = '01'.repeat(32)
 const numbers = Object.fromEntries(Object.entries(CONFIG_RANGES).map(([name, range]) => [name, range.default]))

@@ -1,13 +1,13 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import type { ApiDescription } from '../../../../scripts/reference/http.js'
-import type { RefusalCode } from '../../../../src/engine/api/data.js'
-import { errorOfRefusal } from '../../../../src/users/events/by-http.js'
-import type { Refusal } from '../../../../src/users/events/types.js'
-import { errorOfOutcome, errorOfRead } from '../../../../src/users/http/api/outcomes.js'
-import type { HttpError } from '../../../../src/users/http/errors.js'
-import { ReadError, type ReadErrorCode } from '../../../../src/users/reads/types.js'
-import type { NotExecuted, Unknown } from '../../../../src/users/requests/types.js'
+import type { ApiDescription } from '../../../../scripts/reference/http.ts'
+import type { RefusalCode } from '../../../../src/engine/api/data.ts'
+import { errorOfRefusal } from '../../../../src/users/events/by-http.ts'
+import type { Refusal } from '../../../../src/users/events/types.ts'
+import { errorOfOutcome, errorOfRead } from '../../../../src/users/http/api/outcomes.ts'
+import type { HttpError } from '../../../../src/users/http/errors.ts'
+import { ReadError, type ReadErrorCode } from '../../../../src/users/reads/types.ts'
+import type { NotExecuted, Unknown } from '../../../../src/users/requests/types.ts'
 
 const ROOT = new URL('../../../../', import.meta.url)
 const read = (path: string): string => readFileSync(new URL(path, ROOT), 'utf8')

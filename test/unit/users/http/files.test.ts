@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest'
-import { createKeyPair, Signer, toHex } from '../../../../src/base/crypto/index.js'
-import { FileAnswer } from '../../../../src/sdk/node/file-answer.js'
-import { encodeFileOfRead, openPartQuestion } from '../../../../src/sdk/node/file-parts.js'
-import { encodeSignedRead } from '../../../../src/users/http/api/credentials.js'
-import { headersOfFile } from '../../../../src/users/http/api/file-headers.js'
-import { NETWORK_ID } from '../helpers.js'
-import { faultOf, NOW_MS, startHttp } from './helpers.js'
+import { createKeyPair, Signer, toHex } from '../../../../src/base/crypto/index.ts'
+import { FileAnswer } from '../../../../src/sdk/node/file-answer.ts'
+import { encodeFileOfRead, openPartQuestion } from '../../../../src/sdk/node/file-parts.ts'
+import { encodeSignedRead } from '../../../../src/users/http/api/credentials.ts'
+import { headersOfFile } from '../../../../src/users/http/api/file-headers.ts'
+import { NETWORK_ID } from '../helpers.ts'
+import { faultOf, NOW_MS, startHttp } from './helpers.ts'
 
 const READ = '/v1/read?message=get'
 

@@ -1,11 +1,11 @@
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { parseContractJson } from '../../../../src/cli/project/contract-json.js'
-import { toSettings } from '../../../../src/config/index.js'
-import { ProgramInForce, type ProgramParts } from '../../../../src/users/http/service/program-in-force.js'
-import { ReadError } from '../../../../src/users/index.js'
-import { makeTempDir } from '../../../helpers/cluster.js'
-import { writeTree } from '../../../helpers/trees.js'
+import { parseContractJson } from '../../../../src/cli/project/contract-json.ts'
+import { toSettings } from '../../../../src/config/index.ts'
+import { ProgramInForce, type ProgramParts } from '../../../../src/users/http/service/program-in-force.ts'
+import { ReadError } from '../../../../src/users/index.ts'
+import { makeTempDir } from '../../../helpers/cluster.ts'
+import { writeTree } from '../../../helpers/trees.ts'
 
 const LIBRARY = 'malformed frame'
 

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
 import { expect, it } from 'vitest'
-import { describeChanges } from '../../../../src/cli/deploy/changes.js'
-import type { ProgramView } from '../../../../src/operator/admin-api/index.js'
-import { hasHashedName } from '../../../../src/users/http/hashed-names.js'
+import { describeChanges } from '../../../../src/cli/deploy/changes.ts'
+import type { ProgramView } from '../../../../src/operator/admin-api/index.ts'
+import { hasHashedName } from '../../../../src/users/http/hashed-names.ts'
 
 const namesOf = (text: string): string[] => text.trim().split(/\s+/)
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { head, startHttp } from './helpers.js'
+import { head, startHttp } from './helpers.ts'
 
 const POST = 'POST /v1/request'
 

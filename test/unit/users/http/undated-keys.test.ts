@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest'
-import { REQUEST_BATCH } from '../../../../src/base/codec/index.js'
-import type { Ledger } from '../../../../src/base/model/index.js'
-import { UNDATED_KEYS, UndatedKeys } from '../../../../src/users/http/service/undated-keys.js'
-import type { SearchedLedgers } from '../../../../src/users/requests/service/old-batches.js'
-import { NOW_MS } from './helpers.js'
+import { REQUEST_BATCH } from '../../../../src/base/codec/index.ts'
+import type { Ledger } from '../../../../src/base/model/index.ts'
+import { UNDATED_KEYS, UndatedKeys } from '../../../../src/users/http/service/undated-keys.ts'
+import type { SearchedLedgers } from '../../../../src/users/requests/service/old-batches.ts'
+import { NOW_MS } from './helpers.ts'
 
 /** A chain that takes idempotent batches by the rule of protocols/requests.md. */
 function makeChain() {

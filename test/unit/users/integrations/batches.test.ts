@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto'
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect, it } from 'vitest'
-import { createKeyPair } from '../../../../src/base/crypto/index.js'
-import { LightSignal } from '../../../../src/base/util/light-signal.js'
-import type { IntegrationRequests } from '../../../../src/users/integrations/batches.js'
-import type { Outcome, Submission } from '../../../../src/users/requests/types.js'
-import { NOW_MS } from '../http/helpers.js'
-import { ModelChain } from './helpers.js'
+import { createKeyPair } from '../../../../src/base/crypto/index.ts'
+import { LightSignal } from '../../../../src/base/util/light-signal.ts'
+import type { IntegrationRequests } from '../../../../src/users/integrations/batches.ts'
+import type { Outcome, Submission } from '../../../../src/users/requests/types.ts'
+import { NOW_MS } from '../http/helpers.ts'
+import { ModelChain } from './helpers.ts'
 
 const seed = Buffer.alloc(32, 7)
 const { publicKey } = createKeyPair(seed)

@@ -1,12 +1,12 @@
 import { randomUUID } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
-import { verifySignature } from '../../../../src/base/crypto/index.js'
-import { createEventsRoute } from '../../../../src/users/events/by-http.js'
-import type { EventService, Subscriber } from '../../../../src/users/events/types.js'
-import { createAdapterFallback } from '../../../../src/users/http/service/adapters/web-adapter.js'
-import { adapterParts } from '../../../helpers/adapter-parts.js'
-import { faultOf, head, signedAsk } from '../http/helpers.js'
-import { startWithToken } from './helpers.js'
+import { verifySignature } from '../../../../src/base/crypto/index.ts'
+import { createEventsRoute } from '../../../../src/users/events/by-http.ts'
+import type { EventService, Subscriber } from '../../../../src/users/events/types.ts'
+import { createAdapterFallback } from '../../../../src/users/http/service/adapters/web-adapter.ts'
+import { adapterParts } from '../../../helpers/adapter-parts.ts'
+import { faultOf, head, signedAsk } from '../http/helpers.ts'
+import { startWithToken } from './helpers.ts'
 
 async function startAdapted() {
   const started = await startWithToken()

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
-import type { Execution, ExecutionOutcome } from '../../../../src/contract/index.js'
-import { CheckedReader, type Reader } from '../../../../src/users/reads/service/checked-reader.js'
-import { Random } from '../../../sim/random.js'
+import type { Execution, ExecutionOutcome } from '../../../../src/contract/index.ts'
+import { CheckedReader, type Reader } from '../../../../src/users/reads/service/checked-reader.ts'
+import { Random } from '../../../sim/random.ts'
 
 type Program = (state: string) => string
 

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { CutOffGate } from '../../../../src/users/reads/service/cut-off-gate.js'
-import type { CutOff } from '../../../../src/users/reads/types.js'
+import { CutOffGate } from '../../../../src/users/reads/service/cut-off-gate.ts'
+import type { CutOff } from '../../../../src/users/reads/types.ts'
 
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())

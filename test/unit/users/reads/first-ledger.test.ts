@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { EMPTY_INPUTS_HASH } from '../../../../src/base/codec/index.js'
-import type { ConsensusConfig, LedgerHeader } from '../../../../src/base/model/index.js'
-import { FirstLedgers } from '../../../../src/users/reads/service/first-ledger.js'
+import { EMPTY_INPUTS_HASH } from '../../../../src/base/codec/index.ts'
+import type { ConsensusConfig, LedgerHeader } from '../../../../src/base/model/index.ts'
+import { FirstLedgers } from '../../../../src/users/reads/service/first-ledger.ts'
 
 /** Each word is a ledger: its program, `+` if it has inputs, `?` if it is a trial, and `!` if its execution has failed. */
 function chainOf(text: string) {

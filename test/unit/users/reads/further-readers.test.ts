@@ -1,18 +1,18 @@
 // The queue and the pool of runners work together here. The programs and the replica are stand-ins.
 
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
-import type { Execution } from '../../../../src/contract/index.js'
-import { StateError } from '../../../../src/storage/state/disk/errors.js'
-import { ContractReads, type ContractReadsOptions } from '../../../../src/users/reads/service/contract-reads.js'
-import { ReadError } from '../../../../src/users/reads/types.js'
-import { log } from '../../storage/state/helpers.js'
+import type { Execution } from '../../../../src/contract/index.ts'
+import { StateError } from '../../../../src/storage/state/disk/errors.ts'
+import { ContractReads, type ContractReadsOptions } from '../../../../src/users/reads/service/contract-reads.ts'
+import { ReadError } from '../../../../src/users/reads/types.ts'
+import { log } from '../../storage/state/helpers.ts'
 
 const { create, version } = vi.hoisted(() => ({ create: vi.fn(), version: { seq: 1, timeMs: 0, configHash: '' } }))
-vi.mock('../../../../src/engine/run/runner.js', () => ({
+vi.mock('../../../../src/engine/run/runner.ts', () => ({
   contractLimits: () => ({ execTimeoutMs: 10_000 })
 }))
-vi.mock('../../../../src/storage/ledger/read-chain.js', () => ({ readConfig: async () => ({}) }))
-vi.mock('../../../../src/users/reads/service/first-ledger.js', () => ({
+vi.mock('../../../../src/storage/ledger/read-chain.ts', () => ({ readConfig: async () => ({}) }))
+vi.mock('../../../../src/users/reads/service/first-ledger.ts', () => ({
   FirstLedgers: class {
     find = async () => 'done'
   }

@@ -1,8 +1,8 @@
 import { getEventListeners } from 'node:events'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { READS_PER_USER, ReadError } from '../../../../src/users/index.js'
-import { OFFENDER_LIMITS } from '../../../../src/users/reads/service/offenders.js'
-import { QUEUE_LIMITS, ReadQueue, type Turn } from '../../../../src/users/reads/service/read-queue.js'
+import { READS_PER_USER, ReadError } from '../../../../src/users/index.ts'
+import { OFFENDER_LIMITS } from '../../../../src/users/reads/service/offenders.ts'
+import { QUEUE_LIMITS, ReadQueue, type Turn } from '../../../../src/users/reads/service/read-queue.ts'
 
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())

@@ -1,11 +1,11 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import type { StateVersion } from '../../../../src/engine/api/data.js'
-import { ReplicaPool } from '../../../../src/engine/replication/leases/replica-pool.js'
-import { BLOCK_BYTES, type DirNode, Replica } from '../../../../src/storage/state/index.js'
-import { BlockSource } from '../../../../src/storage/state/snapshot/source.js'
-import { listTree, log, makeBytes, Sandbox } from '../../storage/state/helpers.js'
+import type { StateVersion } from '../../../../src/engine/api/data.ts'
+import { ReplicaPool } from '../../../../src/engine/replication/leases/replica-pool.ts'
+import { BLOCK_BYTES, type DirNode, Replica } from '../../../../src/storage/state/index.ts'
+import { BlockSource } from '../../../../src/storage/state/snapshot/source.ts'
+import { listTree, log, makeBytes, Sandbox } from '../../storage/state/helpers.ts'
 
 const { signal } = new AbortController()
 

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { RUNNER_LIMITS, RunnerPool } from '../../../../src/users/reads/service/runner-pool.js'
+import { RUNNER_LIMITS, RunnerPool } from '../../../../src/users/reads/service/runner-pool.ts'
 
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())

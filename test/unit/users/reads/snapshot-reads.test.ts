@@ -1,9 +1,9 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import type { StateVersion } from '../../../../src/engine/api/data.js'
-import { ReplicaPool } from '../../../../src/engine/replication/leases/replica-pool.js'
-import { log, Sandbox } from '../../storage/state/helpers.js'
+import type { StateVersion } from '../../../../src/engine/api/data.ts'
+import { ReplicaPool } from '../../../../src/engine/replication/leases/replica-pool.ts'
+import { log, Sandbox } from '../../storage/state/helpers.ts'
 
 const { signal } = new AbortController()
 

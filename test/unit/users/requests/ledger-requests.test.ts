@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { encodeFrame, type Frame, isFrame, splitFrames } from '../../../../src/base/codec/frames.js'
+import { encodeFrame, type Frame, isFrame, splitFrames } from '../../../../src/base/codec/frames.ts'
 import {
   ANSWERS_RECORD_BYTES,
   decodeOutputList,
@@ -8,18 +8,18 @@ import {
   LIMITS,
   outputsRootOf,
   plainOutputsRootOf
-} from '../../../../src/base/codec/index.js'
-import { AnswersRecord } from '../../../../src/base/codec/receipts/answers-record.js'
-import { RequestFrames } from '../../../../src/base/codec/request-frames.js'
-import type { Ledger, UserOutput } from '../../../../src/base/model/index.js'
-import { BEHIND_JOBS } from '../../../../src/base/model/jobs.js'
-import { ANSWERS_KEY, EVENTS_KEY } from '../../../../src/base/model/reserved-keys.js'
-import { recordAnswers, usersOf } from '../../../../src/engine/run/ledger-requests.js'
-import { compareResults } from '../../../../src/storage/compare/compare.js'
-import { LocalResult } from '../../../../src/storage/compare/result.js'
-import { EMPTY_DIR } from '../../../../src/storage/state/tree/tree.js'
-import { input, SIGNERS, USERS } from '../../storage/ledger/chain.js'
-import { configOf, PaperNetwork, type Ran, shout, utf8 } from './rig.js'
+} from '../../../../src/base/codec/index.ts'
+import { AnswersRecord } from '../../../../src/base/codec/receipts/answers-record.ts'
+import { RequestFrames } from '../../../../src/base/codec/request-frames.ts'
+import type { Ledger, UserOutput } from '../../../../src/base/model/index.ts'
+import { BEHIND_JOBS } from '../../../../src/base/model/jobs.ts'
+import { ANSWERS_KEY, EVENTS_KEY } from '../../../../src/base/model/reserved-keys.ts'
+import { recordAnswers, usersOf } from '../../../../src/engine/run/ledger-requests.ts'
+import { compareResults } from '../../../../src/storage/compare/compare.ts'
+import { LocalResult } from '../../../../src/storage/compare/result.ts'
+import { EMPTY_DIR } from '../../../../src/storage/state/tree/tree.ts'
+import { input, SIGNERS, USERS } from '../../storage/ledger/chain.ts'
+import { configOf, PaperNetwork, type Ran, shout, utf8 } from './rig.ts'
 
 const [ALICE, BOB] = USERS as [string, string]
 const HASH = 'ab'.repeat(32)

@@ -1,15 +1,15 @@
 import { pino } from 'pino'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { CLOCK_ID, encodeClaim } from '../../../../src/base/model/no-effect-proof.js'
-import { checkNoEffectProof, checkTimeProof } from '../../../../src/client/receipts/no-effect-proof.js'
-import { LedgerProofs } from '../../../../src/users/requests/service/ledger-proofs.js'
+import { CLOCK_ID, encodeClaim } from '../../../../src/base/model/no-effect-proof.ts'
+import { checkNoEffectProof, checkTimeProof } from '../../../../src/client/receipts/no-effect-proof.ts'
+import { LedgerProofs } from '../../../../src/users/requests/service/ledger-proofs.ts'
 import {
   NO_EFFECT_PROOF_LIMITS,
   NoEffectProofs,
   type NoEffectProofsOptions
-} from '../../../../src/users/requests/service/no-effect-proofs.js'
-import type { NotExecuted, Outcome } from '../../../../src/users/requests/types.js'
-import { PaperNetwork, signersOf } from './rig.js'
+} from '../../../../src/users/requests/service/no-effect-proofs.ts'
+import type { NotExecuted, Outcome } from '../../../../src/users/requests/types.ts'
+import { PaperNetwork, signersOf } from './rig.ts'
 
 const EXPIRED: Outcome = { status: 'not_executed', code: 'expired', reason: 'too late' }
 const RAN: Outcome = { status: 'answered', seq: 1, answers: [] }

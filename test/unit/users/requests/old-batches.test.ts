@@ -1,7 +1,7 @@
 import { pino } from 'pino'
 import { expect, it } from 'vitest'
-import { REQUEST_BATCH } from '../../../../src/base/codec/index.js'
-import { OldBatches, type SearchedLedgers, searchLedgers } from '../../../../src/users/requests/service/old-batches.js'
+import { REQUEST_BATCH } from '../../../../src/base/codec/index.ts'
+import { OldBatches, type SearchedLedgers, searchLedgers } from '../../../../src/users/requests/service/old-batches.ts'
 
 const { signal } = new AbortController()
 

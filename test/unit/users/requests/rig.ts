@@ -1,17 +1,17 @@
 /** A network on paper: real ledgers, records and certificates, without nodes or a disk. */
 
-import { encodeFrame, isFrame, splitFrames } from '../../../../src/base/codec/frames.js'
+import { encodeFrame, isFrame, splitFrames } from '../../../../src/base/codec/frames.ts'
 import {
   configHashOf,
   genesisLedger,
   ledgerHashOf,
   openBatch,
   outputsRootOf
-} from '../../../../src/base/codec/index.js'
-import { answerHashes } from '../../../../src/base/codec/receipts/answers-record.js'
-import { buildReceipts } from '../../../../src/base/codec/receipts/receipt.js'
-import { encodeRequestBatch } from '../../../../src/base/codec/request-batch.js'
-import { blake3, blake3Hex, type Signer } from '../../../../src/base/crypto/index.js'
+} from '../../../../src/base/codec/index.ts'
+import { answerHashes } from '../../../../src/base/codec/receipts/answers-record.ts'
+import { buildReceipts } from '../../../../src/base/codec/receipts/receipt.ts'
+import { encodeRequestBatch } from '../../../../src/base/codec/request-batch.ts'
+import { blake3, blake3Hex, type Signer } from '../../../../src/base/crypto/index.ts'
 import type {
   Certificate,
   ConsensusConfig,
@@ -21,14 +21,14 @@ import type {
   LedgerInput,
   Receipt,
   UserOutput
-} from '../../../../src/base/model/index.js'
-import { formatNetworkId, prefixOf } from '../../../../src/base/model/network-id.js'
-import { quorumOf } from '../../../../src/consensus/quorum.js'
-import { RecordedAnswers, recordAnswers, usersOf } from '../../../../src/engine/run/ledger-requests.js'
-import { buildRecovery, encodeLinkRecord } from '../../../../src/storage/ledger/index.js'
-import { LedgerProofs, type ProofLedgers } from '../../../../src/users/requests/service/ledger-proofs.js'
-import { pathsOf } from '../../../../src/users/requests/service/request-service.js'
-import { type Content, certify, GENESIS, makeConfig, makeLedger, SIGNERS } from '../../storage/ledger/chain.js'
+} from '../../../../src/base/model/index.ts'
+import { formatNetworkId, prefixOf } from '../../../../src/base/model/network-id.ts'
+import { quorumOf } from '../../../../src/consensus/quorum.ts'
+import { RecordedAnswers, recordAnswers, usersOf } from '../../../../src/engine/run/ledger-requests.ts'
+import { buildRecovery, encodeLinkRecord } from '../../../../src/storage/ledger/index.ts'
+import { LedgerProofs, type ProofLedgers } from '../../../../src/users/requests/service/ledger-proofs.ts'
+import { pathsOf } from '../../../../src/users/requests/service/request-service.ts'
+import { type Content, certify, GENESIS, makeConfig, makeLedger, SIGNERS } from '../../storage/ledger/chain.ts'
 
 export const utf8 = (text: string | Uint8Array): Uint8Array => new Uint8Array(Buffer.from(text as string))
 

@@ -1,8 +1,8 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { createKeyPair } from '../../../../src/base/crypto/index.js'
-import { AHEAD_LIMITS, VerifyAhead } from '../../../../src/users/requests/service/verify-ahead.js'
-import type { Submission } from '../../../../src/users/requests/types.js'
+import { createKeyPair } from '../../../../src/base/crypto/index.ts'
+import { AHEAD_LIMITS, VerifyAhead } from '../../../../src/users/requests/service/verify-ahead.ts'
+import type { Submission } from '../../../../src/users/requests/types.ts'
 
 /** Submissions are named by their origin. `passed` lists them, with a `!` if they are marked as verified. */
 function startCrowd() {

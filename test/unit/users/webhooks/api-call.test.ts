@@ -3,7 +3,7 @@ import { posix } from 'node:path'
 import { unescape as decode } from 'node:querystring'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { InvalidCall, parseCall } from '../../../../src/users/webhooks/api-call.js'
+import { InvalidCall, parseCall } from '../../../../src/users/webhooks/api-call.ts'
 
 const BASE = 'https://api.example/v1/acct?api_key=k'
 const callOf = (value: unknown, url = BASE) =>

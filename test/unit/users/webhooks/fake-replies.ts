@@ -1,6 +1,6 @@
 import { onTestFinished, vi } from 'vitest'
-import { Replies } from '../../../../src/users/webhooks/service/replies.js'
-import { DeliveryError } from '../../../../src/users/webhooks/types.js'
+import { Replies } from '../../../../src/users/webhooks/service/replies.ts'
+import { DeliveryError } from '../../../../src/users/webhooks/types.ts'
 
 /** Stands in for the network that runs the replies, until the test ends. */
 export function fakeReplies() {

@@ -2,10 +2,10 @@ import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import type { Webhook } from '../../../../src/users/integrations/types.js'
-import { encodeDelivery, encodeReply } from '../../../../src/users/webhooks/messages.js'
-import { CALL_LIMITS, Receiver } from '../../../../src/users/webhooks/receiver.js'
-import { startReceiver } from '../../../helpers/webhook-receiver.js'
+import type { Webhook } from '../../../../src/users/integrations/types.ts'
+import { encodeDelivery, encodeReply } from '../../../../src/users/webhooks/messages.ts'
+import { CALL_LIMITS, Receiver } from '../../../../src/users/webhooks/receiver.ts'
+import { startReceiver } from '../../../helpers/webhook-receiver.ts'
 
 const { signal } = new AbortController()
 const MESSAGE = { target: '/hidden?key=hidden', headers: {}, body: Buffer.from('{}') }

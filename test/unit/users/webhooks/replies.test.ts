@@ -4,15 +4,15 @@
  */
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { openBatch } from '../../../../src/base/codec/index.js'
-import { decodeRequestBatch, encodeRequestBatch } from '../../../../src/base/codec/request-batch.js'
-import { loggedIdOf } from '../../../../src/consensus/dedup-log.js'
-import type { BatchInput } from '../../../../src/consensus/request-batches.js'
-import type { Outcome, Submission } from '../../../../src/users/requests/types.js'
-import { eventIdOf } from '../../../../src/users/webhooks/messages.js'
-import { Replies, type RepliesOptions } from '../../../../src/users/webhooks/service/replies.js'
-import { DeliveryError, type WebhookEvent } from '../../../../src/users/webhooks/types.js'
-import { FIRST_SEED } from '../../../helpers/long.js'
+import { openBatch } from '../../../../src/base/codec/index.ts'
+import { decodeRequestBatch, encodeRequestBatch } from '../../../../src/base/codec/request-batch.ts'
+import { loggedIdOf } from '../../../../src/consensus/dedup-log.ts'
+import type { BatchInput } from '../../../../src/consensus/request-batches.ts'
+import type { Outcome, Submission } from '../../../../src/users/requests/types.ts'
+import { eventIdOf } from '../../../../src/users/webhooks/messages.ts'
+import { Replies, type RepliesOptions } from '../../../../src/users/webhooks/service/replies.ts'
+import { DeliveryError, type WebhookEvent } from '../../../../src/users/webhooks/types.ts'
+import { FIRST_SEED } from '../../../helpers/long.ts'
 
 const SEEDS = Number(process.env.HP_SEEDS ?? 20)
 const SEED = '07'.repeat(32)

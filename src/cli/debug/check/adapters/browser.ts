@@ -10,11 +10,11 @@ import {
   type HttpResponse,
   parseRequest,
   parseResponse
-} from '../../../../adapters/http/message.js'
-import { encodeFrame, isFrame, splitFrames } from '../../../../base/codec/frames.js'
-import type { UserOutput } from '../../../../base/model/index.js'
-import type { Execution } from '../../../../contract/index.js'
-import { Visitor } from './visitor/visitor.js'
+} from '../../../../adapters/http/message.ts'
+import { encodeFrame, isFrame, splitFrames } from '../../../../base/codec/frames.ts'
+import type { UserOutput } from '../../../../base/model/index.ts'
+import type { Execution } from '../../../../contract/index.ts'
+import { Visitor } from './visitor/visitor.ts'
 
 function tryParse<T>(parse: (bytes: Buffer) => T, bytes: Uint8Array): T | null {
   try {

@@ -13,16 +13,16 @@
  * Invariant: that combined visit can only show that all is well. If a user would miss anything in it, experiments that
  * change one thing at a time decide what is reported (server-memory.ts and server-reads.ts), however many starts they take.
  */
-import { compareWorlds, type Experiment } from '../compare-worlds.js'
-import type { Lab } from '../lab.js'
-import type { CheckReport } from '../report.js'
-import { ROUNDS } from '../scenario.js'
-import { FIRST_WORLD, SECOND_WORLD, type World } from '../world.js'
-import { describeConstantWrites, listStored, listWritten } from './disposable.js'
-import { findServerMemory, type MemoryFindings } from './server-memory.js'
-import { ServerPlan } from './server-plan.js'
-import { checkServerReads, findReadGaps, hasOtherStatus } from './server-reads.js'
-import { type Answer, type Gap, Visits, type Way } from './visits.js'
+import { compareWorlds, type Experiment } from '../compare-worlds.ts'
+import type { Lab } from '../lab.ts'
+import type { CheckReport } from '../report.ts'
+import { ROUNDS } from '../scenario.ts'
+import { FIRST_WORLD, SECOND_WORLD, type World } from '../world.ts'
+import { describeConstantWrites, listStored, listWritten } from './disposable.ts'
+import { findServerMemory, type MemoryFindings } from './server-memory.ts'
+import { ServerPlan } from './server-plan.ts'
+import { checkServerReads, findReadGaps, hasOtherStatus } from './server-reads.ts'
+import { type Answer, type Gap, Visits, type Way } from './visits.ts'
 
 /** The profiling run's start is the eighth. */
 const STARTS = 7

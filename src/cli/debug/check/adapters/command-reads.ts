@@ -6,16 +6,16 @@
  * - and every answer stays the same if those inputs never take a ledger.
  */
 import { basename } from 'node:path'
-import { READ_WRITES, STILL_COPYING } from '../../../../adapters/options.js'
-import { answerOfRead } from '../../../../base/codec/frames.js'
-import { orElse } from '../../../../base/util/thrown.js'
-import { encodeLine } from '../../../../client/frames.js'
-import { listNames } from '../coverage.js'
-import { adaptedCommandOf, type Lab } from '../lab.js'
-import { planScenario, type Step, toRequest } from '../scenario.js'
-import { FIRST_WORLD } from '../world.js'
-import { proposeDisposable } from './disposable.js'
-import { VisitReader } from './visit-reader.js'
+import { READ_WRITES, STILL_COPYING } from '../../../../adapters/options.ts'
+import { answerOfRead } from '../../../../base/codec/frames.ts'
+import { orElse } from '../../../../base/util/thrown.ts'
+import { encodeLine } from '../../../../client/frames.ts'
+import { listNames } from '../coverage.ts'
+import { adaptedCommandOf, type Lab } from '../lab.ts'
+import { planScenario, type Step, toRequest } from '../scenario.ts'
+import { FIRST_WORLD } from '../world.ts'
+import { proposeDisposable } from './disposable.ts'
+import { VisitReader } from './visit-reader.ts'
 
 /** Each read copies a further part of a large state. */
 const READS_FOR_A_COPY = 64

@@ -1,8 +1,8 @@
 /** What `hp-p2p check` finds out about a command-line program: its need of arguments or files. */
-import type { AdaptedCommand } from '../../../../adapters/options.js'
-import { escapeText } from '../../../../storage/compare/index.js'
-import { needOf } from './needs.js'
-import type { Profiled } from './profile.js'
+import type { AdaptedCommand } from '../../../../adapters/options.ts'
+import { escapeText } from '../../../../storage/compare/index.ts'
+import { needOf } from './needs.ts'
+import type { Profiled } from './profile.ts'
 
 const USAGE = /\busage\b|--help\b/i
 const QUOTED_CHARS_MAX = 400

@@ -2,12 +2,12 @@
  * Proposes entries of the option `disposable`, for reads whose writes make nodes differ. This guesses by names, which
  * the adapter never does. The option throws writes away, so where it would only save time, it gets a note and no proposal.
  */
-import { isNamedAsDatabaseLog } from '../../../../adapters/database-logs.js'
-import { TABLE } from '../../../../adapters/http/disposable.js'
-import type { ReadMarks } from '../../../../adapters/http/read-verdict.js'
-import type { AdapterOptions } from '../../../../adapters/options.js'
-import { type Need, needOf, READER_TABLE } from './needs.js'
-import type { Answer, Visits } from './visits.js'
+import { isNamedAsDatabaseLog } from '../../../../adapters/database-logs.ts'
+import { TABLE } from '../../../../adapters/http/disposable.ts'
+import type { ReadMarks } from '../../../../adapters/http/read-verdict.ts'
+import type { AdapterOptions } from '../../../../adapters/options.ts'
+import { type Need, needOf, READER_TABLE } from './needs.ts'
+import type { Answer, Visits } from './visits.ts'
 
 const WORD = /(^|[:._-])(logs?|caches?)($|[._-])|^te?mp$/i
 const LASTING = /sess|token/i

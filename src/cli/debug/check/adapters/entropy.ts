@@ -5,10 +5,10 @@
 
 import { readFile, stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
-import type { AdaptedCommand } from '../../../../adapters/options.js'
-import { findInPath } from '../../../../base/util/executable.js'
-import { listFilesBelow } from '../../../../base/util/file-texts.js'
-import type { CheckReport } from '../report.js'
+import type { AdaptedCommand } from '../../../../adapters/options.ts'
+import { findInPath } from '../../../../base/util/executable.ts'
+import { listFilesBelow } from '../../../../base/util/file-texts.ts'
+import type { CheckReport } from '../report.ts'
 
 const FILE_BYTES_MAX = 512 * 2 ** 20
 const FILES_MAX = 2000

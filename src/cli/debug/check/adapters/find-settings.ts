@@ -14,12 +14,12 @@
  *
  * Invariant: the report describes the program with exactly the settings that it needs.
  */
-import { type AdaptedCommand, BUSY_START_FACTOR, budgetMsOf, DEFAULT_OPTIONS } from '../../../../adapters/options.js'
-import type { Profile } from '../../../../adapters/profile.js'
-import { CONFIG_RANGES } from '../../../../base/codec/limits.js'
-import { type CheckRun, checkContract, countSteps } from '../check.js'
-import { adaptedCommandOf, Lab, type Subject, withOptions } from '../lab.js'
-import type { CheckReport } from '../report.js'
+import { type AdaptedCommand, BUSY_START_FACTOR, budgetMsOf, DEFAULT_OPTIONS } from '../../../../adapters/options.ts'
+import type { Profile } from '../../../../adapters/profile.ts'
+import { CONFIG_RANGES } from '../../../../base/codec/limits.ts'
+import { type CheckRun, checkContract, countSteps } from '../check.ts'
+import { adaptedCommandOf, Lab, type Subject, withOptions } from '../lab.ts'
+import type { CheckReport } from '../report.ts'
 import {
   describeInaction,
   isIdle,
@@ -27,12 +27,12 @@ import {
   NEEDS_ARGUMENTS,
   savesArguments,
   takesArguments
-} from './commands.js'
-import { isCrashing, listGuesses, proposeTimeout, TIMED_OUT } from './guesses.js'
-import { NEEDS_MEMORY, type Need, type Settings, settingsFor } from './needs.js'
-import { judgeProfile, type Profiled, profileProgram } from './profile.js'
-import { findSpeedUps, type SpeedUp } from './speed-ups.js'
-import { isWhole, listRetreats, showsLoss, withoutKept } from './take-back.js'
+} from './commands.ts'
+import { isCrashing, listGuesses, proposeTimeout, TIMED_OUT } from './guesses.ts'
+import { NEEDS_MEMORY, type Need, type Settings, settingsFor } from './needs.ts'
+import { judgeProfile, type Profiled, profileProgram } from './profile.ts'
+import { findSpeedUps, type SpeedUp } from './speed-ups.ts'
+import { isWhole, listRetreats, showsLoss, withoutKept } from './take-back.ts'
 
 /** Bounds the search for a program that asks for something new in every run. */
 const CHANGES_MAX = 16

@@ -4,11 +4,11 @@
  */
 import { lstatSync, readdirSync, realpathSync } from 'node:fs'
 import { basename, dirname, normalize } from 'node:path'
-import { type AdaptedCommand, DEFAULT_OPTIONS } from '../../../../adapters/options.js'
-import { DEFAULT_GRANTS } from '../../../../config/index.js'
-import { isShownToAll } from '../../../../contract/sandbox/system-paths.js'
-import { type Need, needOf, type Settings } from './needs.js'
-import { type Profiled, proposePlaces } from './profile.js'
+import { type AdaptedCommand, DEFAULT_OPTIONS } from '../../../../adapters/options.ts'
+import { DEFAULT_GRANTS } from '../../../../config/index.ts'
+import { isShownToAll } from '../../../../contract/sandbox/system-paths.ts'
+import { type Need, needOf, type Settings } from './needs.ts'
+import { type Profiled, proposePlaces } from './profile.ts'
 
 export interface Guess {
   needs: Need[]

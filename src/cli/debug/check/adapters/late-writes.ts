@@ -2,9 +2,9 @@
  * Proposes `linger` or `shutdown` where a project's options would miss a save that follows the response. The times of the
  * saves come from the profiling run of `hp-p2p check` (src/adapters/http/late-write-profiler.ts).
  */
-import { type AdapterOptions, LINGER_MS_MAX } from '../../../../adapters/options.js'
-import type { LateWrite, Profile } from '../../../../adapters/profile.js'
-import { type Need, needOf } from './needs.js'
+import { type AdapterOptions, LINGER_MS_MAX } from '../../../../adapters/options.ts'
+import type { LateWrite, Profile } from '../../../../adapters/profile.ts'
+import { type Need, needOf } from './needs.ts'
 
 /** A proposed wait is this many times the one that was measured, for timers that vary, and saves that take their time. */
 const LINGER_FACTOR = 1.5

@@ -2,9 +2,9 @@
  * The settings that `hp-p2p check` proposes for an adapted program. A need is one key of contract.json with its whole new
  * value, so a later need for the same key replaces an earlier one.
  */
-import { isNamedAsDatabaseLog } from '../../../../adapters/database-logs.js'
-import { isAmong, isLocalPath, type PathOptions } from '../../../../adapters/local.js'
-import { OPTION_NAMES } from '../../../../adapters/options.js'
+import { isNamedAsDatabaseLog } from '../../../../adapters/database-logs.ts'
+import { isAmong, isLocalPath, type PathOptions } from '../../../../adapters/local.ts'
+import { OPTION_NAMES } from '../../../../adapters/options.ts'
 
 export type SettingValue = boolean | number | string | string[]
 

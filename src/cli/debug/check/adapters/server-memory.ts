@@ -7,12 +7,12 @@
  * only gets a note, unless counting it is all that a write does. So does a page that is merely worded otherwise, by a server
  * that takes the times of its files for revisions.
  */
-import { headerOf } from '../../../../adapters/http/headers.js'
-import type { HttpResponse } from '../../../../adapters/http/message.js'
-import { isMeantToRead } from '../../../../adapters/http/writing-paths.js'
-import { compareBytes, type Difference } from '../../../../storage/compare/index.js'
-import type { Leak } from '../attribute.js'
-import { type Answer, bagOf, type Gap, type Visits } from './visits.js'
+import { headerOf } from '../../../../adapters/http/headers.ts'
+import type { HttpResponse } from '../../../../adapters/http/message.ts'
+import { isMeantToRead } from '../../../../adapters/http/writing-paths.ts'
+import { compareBytes, type Difference } from '../../../../storage/compare/index.ts'
+import type { Leak } from '../attribute.ts'
+import { type Answer, bagOf, type Gap, type Visits } from './visits.ts'
 
 export interface MemoryFindings {
   /** The first input whose answer shows lost data. */

@@ -4,10 +4,10 @@
  * clock and random bytes, only timing can make a server differ, and a request can lose a race on an old server as well
  * as on a new one.
  */
-import type { CheckedLedger } from '../report.js'
-import { CROWD_INPUTS_MAX, LEDGER_MS, numberLedger, planCrowd, type Step, senderOf, toRequest } from '../scenario.js'
-import { varyRequest } from './vary-request.js'
-import type { Call, Visits } from './visits.js'
+import type { CheckedLedger } from '../report.ts'
+import { CROWD_INPUTS_MAX, LEDGER_MS, numberLedger, planCrowd, type Step, senderOf, toRequest } from '../scenario.ts'
+import { varyRequest } from './vary-request.ts'
+import type { Call, Visits } from './visits.ts'
 
 type Content = Omit<Step, 'seq' | 'lcl' | 'secret' | 'timeMs'>
 

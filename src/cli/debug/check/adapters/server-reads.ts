@@ -12,11 +12,11 @@
  * | also opens if one GET's writes are rolled back       | a write that got no ledger       | writes: [path]    |
  * | closes if each change restarts the read server       | a read server caches the data    | keepreader: false |
  */
-import { headerOf } from '../../../../adapters/http/headers.js'
-import { isMeantToRead } from '../../../../adapters/http/writing-paths.js'
-import { NEEDS_MEMORY, type Need, needOf } from './needs.js'
-import { findStaticFiles } from './static-files.js'
-import { type Answer, bagOf, type Gap, isSameGap, type Visits, type Way } from './visits.js'
+import { headerOf } from '../../../../adapters/http/headers.ts'
+import { isMeantToRead } from '../../../../adapters/http/writing-paths.ts'
+import { NEEDS_MEMORY, type Need, needOf } from './needs.ts'
+import { findStaticFiles } from './static-files.ts'
+import { type Answer, bagOf, type Gap, isSameGap, type Visits, type Way } from './visits.ts'
 
 /** Each costs a start of the server, or a visit. */
 const RESTARTS_MAX = 3

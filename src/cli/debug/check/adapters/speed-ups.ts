@@ -8,13 +8,13 @@
  * Invariant: an option is proposed only if its visit has given the same answers, has saved as much in each ledger, has left
  * nothing to save at a stop, and was quicker. A doubt refutes it, because the defaults are right in any case.
  */
-import { type AdapterOptions, checkOption } from '../../../../adapters/options.js'
-import type { Profile } from '../../../../adapters/profile.js'
-import { adaptedCommandOf, type Lab } from '../lab.js'
-import { senderOf } from '../scenario.js'
-import { judgeLateWrites } from './late-writes.js'
-import { type Answer, bagOf, type Call, type Gap, Visits } from './visits.js'
-import { isRead } from './web-notes.js'
+import { type AdapterOptions, checkOption } from '../../../../adapters/options.ts'
+import type { Profile } from '../../../../adapters/profile.ts'
+import { adaptedCommandOf, type Lab } from '../lab.ts'
+import { senderOf } from '../scenario.ts'
+import { judgeLateWrites } from './late-writes.ts'
+import { type Answer, bagOf, type Call, type Gap, Visits } from './visits.ts'
+import { isRead } from './web-notes.ts'
 
 type Options = Partial<AdapterOptions>
 

@@ -5,9 +5,9 @@
  * A file that the sample's pages link to is static if a server for reads, which knows no session, gives the same bytes as
  * the server for ledgers, and sets no cookie.
  */
-import { headerOf } from '../../../../adapters/http/headers.js'
-import type { HttpResponse } from '../../../../adapters/http/message.js'
-import { type Answer, Visits } from './visits.js'
+import { headerOf } from '../../../../adapters/http/headers.ts'
+import type { HttpResponse } from '../../../../adapters/http/message.ts'
+import { type Answer, Visits } from './visits.ts'
 
 const LINKS_MAX = 24
 const LINK = /\s(?:src|href)\s*=\s*["']?([^\s"'<>]{1,512})/gi

@@ -3,8 +3,8 @@
  * orders.log is a shop's only store. So when data is lost under such a proposal, each of its entries is tried without.
  */
 
-import type { CheckReport } from '../report.js'
-import { type Need, needOf, type Settings, settingsFor, withoutCovered } from './needs.js'
+import type { CheckReport } from '../report.ts'
+import { type Need, needOf, type Settings, settingsFor, withoutCovered } from './needs.ts'
 
 const GUESSED = ['local', 'disposable']
 /** Each costs a check. */

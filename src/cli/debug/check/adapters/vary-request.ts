@@ -1,5 +1,5 @@
-import { encodeRequest, type HttpRequest } from '../../../../adapters/http/message.js'
-import { blake3Hex } from '../../../../base/crypto/index.js'
+import { encodeRequest, type HttpRequest } from '../../../../adapters/http/message.ts'
+import { blake3Hex } from '../../../../base/crypto/index.ts'
 
 /** The end of the first word in a JSON string or a form's value. An e-mail address stays valid if that word grows. */
 const WORD_ENDS = /(?:":\s?"|(?:^|&)[\w%.[\]-]{1,64}=)[A-Za-z]\w*/g

@@ -10,22 +10,22 @@
  * word is missing that matters. For the same reason, visits give their ledgers the same times where they can.
  */
 
-import { headerOf } from '../../../../adapters/http/headers.js'
-import { encodeRequest, type HttpRequest, type HttpResponse } from '../../../../adapters/http/message.js'
-import { type ReadMarks, readMarks } from '../../../../adapters/http/read-verdict.js'
-import { isMeantToRead } from '../../../../adapters/http/writing-paths.js'
-import type { AdapterOptions } from '../../../../adapters/options.js'
-import { TIMES_FILE } from '../../../../base/model/times-file.js'
-import { DAY_MS } from '../../../../base/util/duration.js'
-import { ITEMS } from '../../../../storage/compare/index.js'
-import type { ScratchRun } from '../../scratch-node.js'
-import { adaptedCommandOf, type Lab, withOptions } from '../lab.js'
-import { numberLedger, type Step, senderOf, toRequest } from '../scenario.js'
-import { FIRST_WORLD, SEEDS } from '../world.js'
-import { failureOf, requestOf, responsesOf } from './browser.js'
-import { type ReadAnswer, VisitReader } from './visit-reader.js'
-import { Visitor } from './visitor/visitor.js'
-import { isRead } from './web-notes.js'
+import { headerOf } from '../../../../adapters/http/headers.ts'
+import { encodeRequest, type HttpRequest, type HttpResponse } from '../../../../adapters/http/message.ts'
+import { type ReadMarks, readMarks } from '../../../../adapters/http/read-verdict.ts'
+import { isMeantToRead } from '../../../../adapters/http/writing-paths.ts'
+import type { AdapterOptions } from '../../../../adapters/options.ts'
+import { TIMES_FILE } from '../../../../base/model/times-file.ts'
+import { DAY_MS } from '../../../../base/util/duration.ts'
+import { ITEMS } from '../../../../storage/compare/index.ts'
+import type { ScratchRun } from '../../scratch-node.ts'
+import { adaptedCommandOf, type Lab, withOptions } from '../lab.ts'
+import { numberLedger, type Step, senderOf, toRequest } from '../scenario.ts'
+import { FIRST_WORLD, SEEDS } from '../world.ts'
+import { failureOf, requestOf, responsesOf } from './browser.ts'
+import { type ReadAnswer, VisitReader } from './visit-reader.ts'
+import { Visitor } from './visitor/visitor.ts'
+import { isRead } from './web-notes.ts'
 
 /** A day, an hour, five minutes and a second, so that most fields of a date differ in a varied reference. */
 const LATER_MS = 90_301_001

@@ -3,10 +3,10 @@
  * if its inputs only read or are refused.
  */
 
-import { isMeantToRead, isWritingPath } from '../../../../adapters/http/writing-paths.js'
-import type { AdapterOptions } from '../../../../adapters/options.js'
-import type { UserOutput } from '../../../../base/model/index.js'
-import { requestOf, responsesOf } from './browser.js'
+import { isMeantToRead, isWritingPath } from '../../../../adapters/http/writing-paths.ts'
+import type { AdapterOptions } from '../../../../adapters/options.ts'
+import type { UserOutput } from '../../../../base/model/index.ts'
+import { requestOf, responsesOf } from './browser.ts'
 
 const WRITING = /^(POST|PUT|PATCH|DELETE) /
 /** A frame's header comes before the response's first line. */

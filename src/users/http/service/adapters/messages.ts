@@ -1,6 +1,6 @@
 /** Turns an HTTP request for an adapted server into a message for its adapter. See web-adapter.ts. */
 
-import { isFromCallers } from '../../../../adapters/http/headers.js'
+import { isFromCallers } from '../../../../adapters/http/headers.ts'
 import {
   encodeRequest,
   type Header,
@@ -8,20 +8,20 @@ import {
   type HttpRequest,
   pairUp,
   parseRequest
-} from '../../../../adapters/http/message.js'
-import type { AdapterOptions } from '../../../../adapters/options.js'
-import { orElse } from '../../../../base/util/thrown.js'
-import type { IntegrationRequests } from '../../../integrations/batches.js'
-import type { SpoolDisk } from '../../../integrations/spool.js'
-import type { HttpCalls } from '../../api/calls.js'
-import type { Credentials } from '../../api/credentials.js'
-import { parseRetryKey, type RetryKey } from '../../api/one-time.js'
-import type { ApiNode } from '../../api/types.js'
-import { isGzip } from '../../body.js'
-import { badRequest } from '../../errors.js'
-import type { Exchange } from '../../exchange.js'
-import type { SpooledResponses } from './spooled-responses.js'
-import type { WritingReads } from './writing-reads.js'
+} from '../../../../adapters/http/message.ts'
+import type { AdapterOptions } from '../../../../adapters/options.ts'
+import { orElse } from '../../../../base/util/thrown.ts'
+import type { IntegrationRequests } from '../../../integrations/batches.ts'
+import type { SpoolDisk } from '../../../integrations/spool.ts'
+import type { HttpCalls } from '../../api/calls.ts'
+import type { Credentials } from '../../api/credentials.ts'
+import { parseRetryKey, type RetryKey } from '../../api/one-time.ts'
+import type { ApiNode } from '../../api/types.ts'
+import { isGzip } from '../../body.ts'
+import { badRequest } from '../../errors.ts'
+import type { Exchange } from '../../exchange.ts'
+import type { SpooledResponses } from './spooled-responses.ts'
+import type { WritingReads } from './writing-reads.ts'
 
 export const NOTHING = Buffer.alloc(0)
 

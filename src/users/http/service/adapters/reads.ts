@@ -4,8 +4,8 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import { measureOutput, roomForAnswer } from '../../../../adapters/budget.js'
-import { headerOf } from '../../../../adapters/http/headers.js'
+import { measureOutput, roomForAnswer } from '../../../../adapters/budget.ts'
+import { headerOf } from '../../../../adapters/http/headers.ts'
 import {
   AS_HEAD,
   encodeRequest,
@@ -19,17 +19,17 @@ import {
   SAVES_LATE,
   STARTING,
   WRITES
-} from '../../../../adapters/http/message.js'
-import { describeWrites, readMarks, WROTE, withoutNewIds } from '../../../../adapters/http/read-verdict.js'
-import type { RequestAnswer } from '../../../../base/model/index.js'
-import { readAnswerOf } from '../../api/answers.js'
-import { checkSignature, chooseTime, encodeSignedRead, parseReadExpiry } from '../../api/credentials.js'
-import { createRetryKey, parseRetryKey } from '../../api/one-time.js'
-import { HttpError } from '../../errors.js'
-import { type AdapterParts, type Call, findRetryKey, NOTHING, targetOf, toMessage, toRequest } from './messages.js'
-import { request } from './requests.js'
-import { send, sendParts, sendResponse, toResponse } from './responses.js'
-import { BUDGET, chooseCourse } from './writing-reads.js'
+} from '../../../../adapters/http/message.ts'
+import { describeWrites, readMarks, WROTE, withoutNewIds } from '../../../../adapters/http/read-verdict.ts'
+import type { RequestAnswer } from '../../../../base/model/index.ts'
+import { readAnswerOf } from '../../api/answers.ts'
+import { checkSignature, chooseTime, encodeSignedRead, parseReadExpiry } from '../../api/credentials.ts'
+import { createRetryKey, parseRetryKey } from '../../api/one-time.ts'
+import { HttpError } from '../../errors.ts'
+import { type AdapterParts, type Call, findRetryKey, NOTHING, targetOf, toMessage, toRequest } from './messages.ts'
+import { request } from './requests.ts'
+import { send, sendParts, sendResponse, toResponse } from './responses.ts'
+import { BUDGET, chooseCourse } from './writing-reads.ts'
 
 /** A read is tried this many times while the adapter's server is starting. Each try waits for some seconds. */
 const READS_FOR_A_START = 8

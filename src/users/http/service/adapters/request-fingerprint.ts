@@ -4,7 +4,7 @@
  */
 
 import { createHash } from 'node:crypto'
-import type { HttpRequest } from '../../../../adapters/http/message.js'
+import type { HttpRequest } from '../../../../adapters/http/message.ts'
 
 /** These headers describe how a request was sent, and may change when the caller retries at another node. */
 const TRANSPORT_HEADERS = /^(host|origin|referer|user-agent|accept-encoding|x-forwarded-proto|hp-caller|hp-saves-late)$/

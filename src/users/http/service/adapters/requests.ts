@@ -1,14 +1,14 @@
 /** Sends a request for an adapted server through a ledger, as one message. */
 
-import { unlessMalformed } from '../../../../base/codec/error.js'
-import { decodeRequestBatch } from '../../../../base/codec/request-batch.js'
-import type { RequestAnswer } from '../../../../base/model/index.js'
-import type { RequestOptions } from '../../api/calls.js'
-import type { Credentials } from '../../api/credentials.js'
-import { badRequest } from '../../errors.js'
-import type { Exchange } from '../../exchange.js'
-import { type AdapterParts, type Call, findRetryKey, readMessage, targetOf, toMessage, toRequest } from './messages.js'
-import { fingerprintOfRequest } from './request-fingerprint.js'
+import { unlessMalformed } from '../../../../base/codec/error.ts'
+import { decodeRequestBatch } from '../../../../base/codec/request-batch.ts'
+import type { RequestAnswer } from '../../../../base/model/index.ts'
+import type { RequestOptions } from '../../api/calls.ts'
+import type { Credentials } from '../../api/credentials.ts'
+import { badRequest } from '../../errors.ts'
+import type { Exchange } from '../../exchange.ts'
+import { type AdapterParts, type Call, findRetryKey, readMessage, targetOf, toMessage, toRequest } from './messages.ts'
+import { fingerprintOfRequest } from './request-fingerprint.ts'
 
 const OWN_KEY_REMEDY =
   'the node leaves an Idempotency-Key of this format to the application, so repeat the request only if it honours that key'

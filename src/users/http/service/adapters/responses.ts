@@ -1,7 +1,7 @@
 /** Turns the adapter's answers into the HTTP response. The program is not trusted with its framing or all its headers. */
 
 import type { OutgoingHttpHeaders } from 'node:http'
-import { headerOf } from '../../../../adapters/http/headers.js'
+import { headerOf } from '../../../../adapters/http/headers.ts'
 import {
   findPart,
   HEAD_LENGTH,
@@ -9,13 +9,13 @@ import {
   type HttpResponse,
   type PartFacts,
   parseResponse
-} from '../../../../adapters/http/message.js'
-import type { RequestAnswer } from '../../../../base/model/index.js'
-import { sendAnswer } from '../../api/answers.js'
-import { HttpError } from '../../errors.js'
-import type { Exchange } from '../../exchange.js'
-import { asBuffer, NOTHING } from './messages.js'
-import type { SpooledResponses } from './spooled-responses.js'
+} from '../../../../adapters/http/message.ts'
+import type { RequestAnswer } from '../../../../base/model/index.ts'
+import { sendAnswer } from '../../api/answers.ts'
+import { HttpError } from '../../errors.ts'
+import type { Exchange } from '../../exchange.ts'
+import { asBuffer, NOTHING } from './messages.ts'
+import type { SpooledResponses } from './spooled-responses.ts'
 
 const FILE_PIECE_BYTES = 1024 * 1024
 

@@ -6,10 +6,10 @@
 import { constants } from 'node:fs'
 import { type FileHandle, open, readdir, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
-import { SPOOL_BYTES_MAX, SPOOL_NAME } from '../../../../adapters/http/message.js'
-import { Counts } from '../../../../base/util/collections/index.js'
-import { SPOOL } from '../../../../contract/run/read-room.js'
-import { type FileBody, readPieces, type SpoolDisk } from '../../../integrations/spool.js'
+import { SPOOL_BYTES_MAX, SPOOL_NAME } from '../../../../adapters/http/message.ts'
+import { Counts } from '../../../../base/util/collections/index.ts'
+import { SPOOL } from '../../../../contract/run/read-room.ts'
+import { type FileBody, readPieces, type SpoolDisk } from '../../../integrations/spool.ts'
 
 /** A file takes disk space until its caller has read it, however slowly. */
 const HELD_BYTES_MAX = { all: 16 * SPOOL_BYTES_MAX, address: 4 * SPOOL_BYTES_MAX }

@@ -7,9 +7,9 @@
  * another stand-in at each node.
  */
 
-import { CALLER, encodeSignedStandIn } from '../../../../adapters/http/callers.js'
-import type { Header } from '../../../../adapters/http/message.js'
-import type { Signer } from '../../../../base/crypto/index.js'
+import { CALLER, encodeSignedStandIn } from '../../../../adapters/http/callers.ts'
+import type { Header } from '../../../../adapters/http/message.ts'
+import type { Signer } from '../../../../base/crypto/index.ts'
 
 const DOMAIN = 'hp-p2p/stand-in-key/1'
 

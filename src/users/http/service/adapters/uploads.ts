@@ -8,16 +8,16 @@
  *   batch for each expiry. The key's own expiry, a whole second, is kept for the last step, so that a retry runs it at most once.
  */
 import { createHash } from 'node:crypto'
-import { bodyBytesOf, MAXBODY_MAX } from '../../../../adapters/options.js'
-import { REQUEST_BATCH } from '../../../../base/codec/request-batch.js'
-import { encodeAbout } from '../../../../base/codec/upload-steps.js'
-import { LightSignal } from '../../../../base/util/light-signal.js'
-import { type FileBody, withFileBody } from '../../../integrations/spool.js'
-import { pieceBytesOf, UploadSender } from '../../../integrations/upload-sender.js'
-import type { AnsweredBatch, RequestOptions } from '../../api/calls.js'
-import { createRetryKey, type RetryKey } from '../../api/one-time.js'
-import { hasBody } from '../../body.js'
-import { HttpError } from '../../errors.js'
+import { bodyBytesOf, MAXBODY_MAX } from '../../../../adapters/options.ts'
+import { REQUEST_BATCH } from '../../../../base/codec/request-batch.ts'
+import { encodeAbout } from '../../../../base/codec/upload-steps.ts'
+import { LightSignal } from '../../../../base/util/light-signal.ts'
+import { type FileBody, withFileBody } from '../../../integrations/spool.ts'
+import { pieceBytesOf, UploadSender } from '../../../integrations/upload-sender.ts'
+import type { AnsweredBatch, RequestOptions } from '../../api/calls.ts'
+import { createRetryKey, type RetryKey } from '../../api/one-time.ts'
+import { hasBody } from '../../body.ts'
+import { HttpError } from '../../errors.ts'
 import {
   type AdapterParts,
   bodyOf,
@@ -28,9 +28,9 @@ import {
   toMessage,
   toRequest,
   unpacks
-} from './messages.js'
-import { fingerprintOfRequest } from './request-fingerprint.js'
-import { send } from './responses.js'
+} from './messages.ts'
+import { fingerprintOfRequest } from './request-fingerprint.ts'
+import { send } from './responses.ts'
 
 const SETTING = '"maxbody" in "adapteroptions" of contract.json'
 const NO_KEY_REMEDY = 'ask the server whether it has, before you send it again'

@@ -11,17 +11,17 @@
  * specifies this, and the program's side is in `src/adapters/http`.
  */
 
-import { OVER_TLS } from '../../../../adapters/http/headers.js'
-import { isSafe } from '../../../../adapters/http/message.js'
-import { isMeantToRead } from '../../../../adapters/http/writing-paths.js'
-import { parseCredentials } from '../../api/credentials.js'
-import { hasBody } from '../../body.js'
-import type { HttpFallback } from '../../types.js'
-import { type AdapterParts, type Call, findRetryKey, NOTHING, targetOf, unpacks } from './messages.js'
-import { read } from './reads.js'
-import { request, requestSigned } from './requests.js'
-import { send } from './responses.js'
-import { explainLimit, readSmallBody, sendUpload } from './uploads.js'
+import { OVER_TLS } from '../../../../adapters/http/headers.ts'
+import { isSafe } from '../../../../adapters/http/message.ts'
+import { isMeantToRead } from '../../../../adapters/http/writing-paths.ts'
+import { parseCredentials } from '../../api/credentials.ts'
+import { hasBody } from '../../body.ts'
+import type { HttpFallback } from '../../types.ts'
+import { type AdapterParts, type Call, findRetryKey, NOTHING, targetOf, unpacks } from './messages.ts'
+import { read } from './reads.ts'
+import { request, requestSigned } from './requests.ts'
+import { send } from './responses.ts'
+import { explainLimit, readSmallBody, sendUpload } from './uploads.ts'
 
 export function createAdapterFallback(parts: AdapterParts): HttpFallback {
   return async (exchange) => {

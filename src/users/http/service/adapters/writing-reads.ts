@@ -6,10 +6,10 @@
  * So may a read that can have no ledger, if the adapter has sent its answer along.
  */
 import type { Logger } from 'pino'
-import type { HttpRequest } from '../../../../adapters/http/message.js'
-import { type ReadMarks, WITHOUT_PAGE } from '../../../../adapters/http/read-verdict.js'
-import { BoundedMap } from '../../../../base/util/collections/index.js'
-import { TokenBucket } from '../../../../base/util/rates/token-bucket.js'
+import type { HttpRequest } from '../../../../adapters/http/message.ts'
+import { type ReadMarks, WITHOUT_PAGE } from '../../../../adapters/http/read-verdict.ts'
+import { BoundedMap } from '../../../../base/util/collections/index.ts'
+import { TokenBucket } from '../../../../base/util/rates/token-bucket.ts'
 
 const MIB = 1024 * 1024
 /** The bytes of requests and responses that the reads of one address may add to the ledgers. */

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it, vi } from 'vitest'
-import type { ConfigApproval } from '../../../../../src/base/model/index.js'
-import type { TestUser } from '../../../../unit/engine/replication/forwarding/helpers.js'
-import { SmallNetwork, type SmallNode } from '../../../../unit/engine/replication/forwarding/small-network.js'
+import type { ConfigApproval } from '../../../../../src/base/model/index.ts'
+import type { TestUser } from '../../../../unit/engine/replication/forwarding/helpers.ts'
+import { SmallNetwork, type SmallNode } from '../../../../unit/engine/replication/forwarding/small-network.ts'
 
 let network: SmallNetwork
 

@@ -1,12 +1,12 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import { expect, it } from 'vitest'
-import { hashState, type StateStore } from '../../../../../src/storage/state/index.js'
-import { useBundledScript } from '../../../../helpers/bundled-script.js'
-import { FIRST_SEED, IS_LONG } from '../../../../helpers/long.js'
-import { changeFiles } from '../../../../unit/storage/state/crash/change-files.js'
-import { type Kill, type Outcome, runChild } from '../../../../unit/storage/state/crash/child-process.js'
-import { Sandbox } from '../../../../unit/storage/state/helpers.js'
+import { hashState, type StateStore } from '../../../../../src/storage/state/index.ts'
+import { useBundledScript } from '../../../../helpers/bundled-script.ts'
+import { FIRST_SEED, IS_LONG } from '../../../../helpers/long.ts'
+import { changeFiles } from '../../../../unit/storage/state/crash/change-files.ts'
+import { type Kill, type Outcome, runChild } from '../../../../unit/storage/state/crash/child-process.ts'
+import { Sandbox } from '../../../../unit/storage/state/helpers.ts'
 
 /** Kills in the middle of each operation; HP_CRASH_RUNS asks for more. */
 const RUNS = Number(process.env.HP_CRASH_RUNS ?? (IS_LONG ? 12 : 3))

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { AcceptQueue, type Visitor } from '../../../../../src/base/util/rates/accept-queue.js'
+import { AcceptQueue, type Visitor } from '../../../../../src/base/util/rates/accept-queue.ts'
 
 let isBusy: boolean
 let seen: string[]

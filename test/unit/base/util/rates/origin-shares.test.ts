@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { OriginShares } from '../../../../../src/base/util/rates/origin-shares.js'
+import { OriginShares } from '../../../../../src/base/util/rates/origin-shares.ts'
 
 function fill(shares: OriginShares, origin: string, amount = 1): number {
   let count = 0

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { startWorkTimer } from '../../../../../src/base/util/rates/work-timer.js'
-import { Random } from '../../../../sim/random.js'
+import { startWorkTimer } from '../../../../../src/base/util/rates/work-timer.ts'
+import { Random } from '../../../../sim/random.ts'
 
 it('counts all work, and little of any pause or of earlier work', () => {
   const random = new Random(1)

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest'
-import { PendingInputs } from '../../../../../src/engine/mempool/pending-inputs.js'
-import { ForwardBook } from '../../../../../src/engine/replication/driver/forward-book.js'
-import { UserProofs } from '../../../../../src/engine/replication/driver/user-proofs.js'
-import { Composer } from '../../../../../src/engine/replication/forwarding/composer.js'
-import { ForwardInbox } from '../../../../../src/engine/replication/forwarding/inbox.js'
-import { log, makeSigner, makeTip, NETWORK, signInputs, TestUser, textsOf } from './helpers.js'
+import { PendingInputs } from '../../../../../src/engine/mempool/pending-inputs.ts'
+import { ForwardBook } from '../../../../../src/engine/replication/driver/forward-book.ts'
+import { UserProofs } from '../../../../../src/engine/replication/driver/user-proofs.ts'
+import { Composer } from '../../../../../src/engine/replication/forwarding/composer.ts'
+import { ForwardInbox } from '../../../../../src/engine/replication/forwarding/inbox.ts'
+import { log, makeSigner, makeTip, NETWORK, signInputs, TestUser, textsOf } from './helpers.ts'
 
 const validator = makeSigner().publicKey
 const observer = makeSigner()

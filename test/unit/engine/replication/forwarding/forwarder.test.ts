@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import type { ProposalUser } from '../../../../../src/base/model/index.js'
-import { PendingInputs } from '../../../../../src/engine/mempool/pending-inputs.js'
-import { type Forward, ForwardBook } from '../../../../../src/engine/replication/driver/forward-book.js'
-import { UserProofs } from '../../../../../src/engine/replication/driver/user-proofs.js'
-import { Forwarder } from '../../../../../src/engine/replication/forwarding/forwarder.js'
-import type { ForwardAnswer } from '../../../../../src/engine/replication/forwarding/wire.js'
-import { log, makeLedger, makeSigner, NETWORK, TestUser, textsOf } from './helpers.js'
+import type { ProposalUser } from '../../../../../src/base/model/index.ts'
+import { PendingInputs } from '../../../../../src/engine/mempool/pending-inputs.ts'
+import { type Forward, ForwardBook } from '../../../../../src/engine/replication/driver/forward-book.ts'
+import { UserProofs } from '../../../../../src/engine/replication/driver/user-proofs.ts'
+import { Forwarder } from '../../../../../src/engine/replication/forwarding/forwarder.ts'
+import type { ForwardAnswer } from '../../../../../src/engine/replication/forwarding/wire.ts'
+import { log, makeLedger, makeSigner, NETWORK, TestUser, textsOf } from './helpers.ts'
 
 type Conduct = 'take' | 'refuse' | 'silent' | 'fail'
 

@@ -6,15 +6,15 @@ import {
   partHashOf,
   SIGNING_DOMAINS,
   signPayload
-} from '../../../../../src/base/codec/index.js'
-import { challengeOf } from '../../../../../src/base/codec/user-proof.js'
-import { blake3Hex, createKeyPair, Signer } from '../../../../../src/base/crypto/index.js'
-import type { Ledger, ProposalUser } from '../../../../../src/base/model/index.js'
-import type { LedgerTip } from '../../../../../src/consensus/close-ledger.js'
-import { dedupLogAt } from '../../../../../src/consensus/dedup-log.js'
-import type { PendingInputs } from '../../../../../src/engine/mempool/pending-inputs.js'
-import type { InputSource } from '../../../../../src/engine/mempool/types.js'
-import type { Forward } from '../../../../../src/engine/replication/driver/forward-book.js'
+} from '../../../../../src/base/codec/index.ts'
+import { challengeOf } from '../../../../../src/base/codec/user-proof.ts'
+import { blake3Hex, createKeyPair, Signer } from '../../../../../src/base/crypto/index.ts'
+import type { Ledger, ProposalUser } from '../../../../../src/base/model/index.ts'
+import type { LedgerTip } from '../../../../../src/consensus/close-ledger.ts'
+import { dedupLogAt } from '../../../../../src/consensus/dedup-log.ts'
+import type { PendingInputs } from '../../../../../src/engine/mempool/pending-inputs.ts'
+import type { InputSource } from '../../../../../src/engine/mempool/types.ts'
+import type { Forward } from '../../../../../src/engine/replication/driver/forward-book.ts'
 
 export const NETWORK = 'ab'.repeat(32)
 export const log = pino({ level: 'silent' })

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
-import { LIMITS, PROPOSAL_LIMITS } from '../../../../../src/base/codec/index.js'
-import type { LedgerTip } from '../../../../../src/consensus/close-ledger.js'
-import { ForwardBook } from '../../../../../src/engine/replication/driver/forward-book.js'
-import { UserProofs } from '../../../../../src/engine/replication/driver/user-proofs.js'
-import { ForwardInbox, type InboxLimits } from '../../../../../src/engine/replication/forwarding/inbox.js'
+import { LIMITS, PROPOSAL_LIMITS } from '../../../../../src/base/codec/index.ts'
+import type { LedgerTip } from '../../../../../src/consensus/close-ledger.ts'
+import { ForwardBook } from '../../../../../src/engine/replication/driver/forward-book.ts'
+import { UserProofs } from '../../../../../src/engine/replication/driver/user-proofs.ts'
+import { ForwardInbox, type InboxLimits } from '../../../../../src/engine/replication/forwarding/inbox.ts'
 import {
   hashOf,
   log,
@@ -15,7 +15,7 @@ import {
   signInputs,
   TestUser,
   textsOf
-} from './helpers.js'
+} from './helpers.ts'
 
 const ROOM = { bytes: 1000, inputs: 100 }
 

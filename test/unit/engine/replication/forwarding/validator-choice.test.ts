@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { ValidatorChoice } from '../../../../../src/engine/replication/forwarding/validator-choice.js'
+import { ValidatorChoice } from '../../../../../src/engine/replication/forwarding/validator-choice.ts'
 
 it('stays with the validator that takes forwards, until it is gone or does not answer', () => {
   let nowMs = 0

@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import type { AgreedResult, Ledger } from '../../../../../src/base/model/index.js'
-import { CLOCK_KEY } from '../../../../../src/base/model/jobs.js'
-import { JobClock } from '../../../../../src/engine/replication/inputs/job-clock.js'
-import { hashOf, makeConfig, RESULT, TIP } from '../../../consensus/helpers.js'
+import type { AgreedResult, Ledger } from '../../../../../src/base/model/index.ts'
+import { CLOCK_KEY } from '../../../../../src/base/model/jobs.ts'
+import { JobClock } from '../../../../../src/engine/replication/inputs/job-clock.ts'
+import { hashOf, makeConfig, RESULT, TIP } from '../../../consensus/helpers.ts'
 
 const DUE_MS = Date.now() - 1000
 let stop: AbortController

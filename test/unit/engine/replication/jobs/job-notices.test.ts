@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { JobNotices } from '../../../../../src/engine/replication/inputs/job-notices.js'
+import { JobNotices } from '../../../../../src/engine/replication/inputs/job-notices.ts'
 
 it('tells each user once who waits for a backlog of jobs, and nobody after it', () => {
   vi.useFakeTimers()

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import type { SyncProgress } from '../../../../../src/storage/state/index.js'
+import type { SyncProgress } from '../../../../../src/storage/state/index.ts'
 
 /** A child needs less than a second. One that hangs is named, which the test's own timeout would not do. */
 const HUNG_MS = 120_000

@@ -6,11 +6,11 @@ import fs from 'node:fs'
 import path from 'node:path'
 import { Worker } from 'node:worker_threads'
 import { pino } from 'pino'
-import { hashState, syncState } from '../../../../../src/storage/state/index.js'
-import { StateStore } from '../../../../../src/storage/state/store.js'
-import { changeFiles } from './change-files.js'
-import type { Kill } from './child-process.js'
-import { serveTree } from './serve-tree.js'
+import { hashState, syncState } from '../../../../../src/storage/state/index.ts'
+import { StateStore } from '../../../../../src/storage/state/store.ts'
+import { changeFiles } from './change-files.ts'
+import type { Kill } from './child-process.ts'
+import { serveTree } from './serve-tree.ts'
 
 const [mode, dir, seedText, killText] = process.argv.slice(2) as [string, string, string, string]
 const seed = Number(seedText)

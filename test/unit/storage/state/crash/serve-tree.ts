@@ -1,7 +1,7 @@
-import type { DirNode, FetchChunks } from '../../../../../src/storage/state/index.js'
-import { BlockSource } from '../../../../../src/storage/state/snapshot/source.js'
-import { chunkOfNode, ROOT_LEVEL } from '../../../../../src/storage/state/tree/chunks.js'
-import { encodeRootChunk, findNode } from '../../../../../src/storage/state/tree/tree.js'
+import type { DirNode, FetchChunks } from '../../../../../src/storage/state/index.ts'
+import { BlockSource } from '../../../../../src/storage/state/snapshot/source.ts'
+import { chunkOfNode, ROOT_LEVEL } from '../../../../../src/storage/state/tree/chunks.ts'
+import { encodeRootChunk, findNode } from '../../../../../src/storage/state/tree/tree.ts'
 
 /** A source that reads its chunks out of a directory which stays as it is. */
 export function serveTree(dir: string, tree: DirNode, root: string): FetchChunks {

@@ -1,6 +1,6 @@
 /** `check` sends a server's cookies back, as a browser would. Otherwise no input would get past a login. */
 import { parseSetCookie } from 'cookie'
-import type { HttpRequest, HttpResponse } from '../../../../../adapters/http/message.js'
+import type { HttpRequest, HttpResponse } from '../../../../../adapters/http/message.ts'
 
 /** A check has one site and lasts only seconds, so a cookie's domain, path and life are not kept. */
 export class CookieJar {

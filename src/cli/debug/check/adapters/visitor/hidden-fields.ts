@@ -3,8 +3,8 @@
  * the server draws a new one for each session.
  */
 import { Parser } from 'htmlparser2'
-import { headerOf } from '../../../../../adapters/http/headers.js'
-import type { HttpRequest, HttpResponse } from '../../../../../adapters/http/message.js'
+import { headerOf } from '../../../../../adapters/http/headers.ts'
+import type { HttpRequest, HttpResponse } from '../../../../../adapters/http/message.ts'
 
 const SITE = 'http://site'
 

@@ -1,10 +1,10 @@
 /** What a browser carries from a server's responses into its next requests. `check` needs it to get past a login. */
 
-import { headerOf, hostOf, OVER_TLS } from '../../../../../adapters/http/headers.js'
-import type { HttpRequest, HttpResponse } from '../../../../../adapters/http/message.js'
-import type { ProfilingVisitor } from '../../../../../adapters/profile.js'
-import { CookieJar } from './cookie-jar.js'
-import { HiddenFields } from './hidden-fields.js'
+import { headerOf, hostOf, OVER_TLS } from '../../../../../adapters/http/headers.ts'
+import type { HttpRequest, HttpResponse } from '../../../../../adapters/http/message.ts'
+import type { ProfilingVisitor } from '../../../../../adapters/profile.ts'
+import { CookieJar } from './cookie-jar.ts'
+import { HiddenFields } from './hidden-fields.ts'
 
 /** Frameworks such as SvelteKit refuse a form without this header. */
 function withOrigin(request: HttpRequest): HttpRequest {
