@@ -50,14 +50,16 @@ export interface LabNode {
 
 /** A network of real nodes, each a process on a machine of its own in the lab. */
 export class LabNetwork {
+  readonly internet: Internet
+  readonly dir: string
   readonly nodes: LabNode[] = []
   readonly #users: User[] = []
   #startedAtMs = 0
 
-  private constructor(
-    readonly internet: Internet,
-    readonly dir: string
-  ) {}
+  private constructor(internet: Internet, dir: string) {
+    this.internet = internet
+    this.dir = dir
+  }
 
   /** Makes machines and node directories in `dir`; nothing runs yet. */
   static async create(internet: Internet, dir: string, plan: NetworkPlan): Promise<LabNetwork> {

@@ -45,15 +45,19 @@ export interface StoryOptions {
 }
 
 export class Story {
+  private readonly internet: Internet
+  private readonly dir: string
+  readonly topology: Topology
+  private readonly options: StoryOptions
   readonly #nodes = new Map<Machine, Command>()
   readonly #ids = new Map<Machine, Pick<NodeStatus, 'publicKey' | 'peerId'>>()
 
-  constructor(
-    private readonly internet: Internet,
-    private readonly dir: string,
-    readonly topology: Topology,
-    private readonly options: StoryOptions
-  ) {}
+  constructor(internet: Internet, dir: string, topology: Topology, options: StoryOptions) {
+    this.internet = internet
+    this.dir = dir
+    this.topology = topology
+    this.options = options
+  }
 
   get running(): Machine[] {
     return [...this.#nodes.keys()]

@@ -30,14 +30,16 @@ const LOG_SAMPLE_BYTES = 512
 const TEXT_CONTROLS = [9, 10, 13, 27]
 
 export class FileChanges {
+  private readonly root: string
+  readonly isIgnored
   /** The path that was found last. A program mostly writes the same file again, so checking it first saves the walk. */
   #last = ''
 
   /** @param isIgnored tells the paths whose changes do not count */
-  constructor(
-    private readonly root: string,
-    readonly isIgnored = (_: string) => false
-  ) {}
+  constructor(root: string, isIgnored = (_: string) => false) {
+    this.root = root
+    this.isIgnored = isIgnored
+  }
 
   /** Returns a path that was written at this time or later, or null. A folder stands for its added and removed entries. */
   findSince(timeNs: bigint, excused?: ReadonlySet<string>): string | null {

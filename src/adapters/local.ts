@@ -55,14 +55,13 @@ export function findCoveredData({ local = [], data = [] }: PathOptions): string 
 
 /** The local paths that lie in the state, or in a reader's copy of it. */
 export class LocalFiles {
+  private readonly stateDir: string
   readonly #paths: string[]
   /** The folders that the server's start has found or made. It may rely on them, so they stay. Null stands for all. */
   #lasting: Set<string> | null = null
 
-  constructor(
-    options: PathOptions,
-    private readonly stateDir: string
-  ) {
+  constructor(options: PathOptions, stateDir: string) {
+    this.stateDir = stateDir
     this.#paths = placeLocalPaths(options).inState
   }
 

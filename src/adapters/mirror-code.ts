@@ -41,6 +41,10 @@ export function groupByFolder(entries: Entry[]): Map<string, Set<string>> {
 }
 
 export class MirrorCode {
+  private readonly source: string
+  readonly entries: Entry[]
+  private readonly written: string[]
+  private readonly isWritable: boolean
   #stamp: string | undefined
 
   /**
@@ -48,12 +52,12 @@ export class MirrorCode {
    * @param written the data and the local paths
    * @param isWritable keeps the files writable, for the profiling run of `hp-p2p check` (profile.ts)
    */
-  constructor(
-    private readonly source: string,
-    readonly entries: Entry[],
-    private readonly written: string[],
-    private readonly isWritable: boolean
-  ) {}
+  constructor(source: string, entries: Entry[], written: string[], isWritable: boolean) {
+    this.source = source
+    this.entries = entries
+    this.written = written
+    this.isWritable = isWritable
+  }
 
   /**
    * Makes a mirror in /tmp.

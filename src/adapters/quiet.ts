@@ -19,6 +19,8 @@ const QUICK_POLLS = 3
 const NEVER_WRITES = /CompilerThre/
 
 export class Quiet {
+  private readonly pids: () => number[]
+  private readonly excuses: boolean
   /** The threads that have been busy for a whole wait, each with its `runs` when the last wait began. */
   readonly #restless = new Map<string, string>()
   /** What the last poll has found. */
@@ -29,10 +31,10 @@ export class Quiet {
    * @param excuses a thread that has been busy for a whole wait is not awaited again until it has come to rest. That is for
    * a caller who has no other way to go on.
    */
-  constructor(
-    private readonly pids: () => number[],
-    private readonly excuses = true
-  ) {}
+  constructor(pids: () => number[], excuses = true) {
+    this.pids = pids
+    this.excuses = excuses
+  }
 
   /**
    * Waits until all threads sleep, and none has run between two polls. No work is then on its way from one thread to

@@ -61,6 +61,7 @@ export const readLog = (database: string): Committed | null =>
 
 /** One version of a database, with the commits of its write-ahead log. A method throws if the format is broken. */
 class Database {
+  private readonly fd: number
   readonly pageBytes: number
   readonly pageCount: number
   readonly log: Committed | null
@@ -68,10 +69,8 @@ class Database {
   readonly overflow = new Set<number>()
   readonly #usable: number
 
-  constructor(
-    private readonly fd: number,
-    path: string
-  ) {
+  constructor(fd: number, path: string) {
+    this.fd = fd
     const header = this.readFile(0, HEADER_BYTES)
     const size = header.readUInt16BE(AT.pageSize)
     this.pageBytes = size === 1 ? 65_536 : size

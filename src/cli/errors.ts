@@ -9,11 +9,11 @@ export const lostOutput: { exitCode: number | null } = { exitCode: null }
 
 /** A failure that the program reports in one line, with its exit code. */
 export class CliError extends Error {
-  constructor(
-    message: string,
-    readonly exitCode: number = EXIT.failed
-  ) {
+  readonly exitCode: number
+
+  constructor(message: string, exitCode: number = EXIT.failed) {
     super(message)
+    this.exitCode = exitCode
     this.name = 'CliError'
   }
 }

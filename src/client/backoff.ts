@@ -10,10 +10,13 @@ const DELAY_GROWTH = 1.5
  * downtime. Half of each delay is jitter, so that users do not all reconnect together.
  */
 export class ReconnectBackoff {
+  private readonly delays: { minDelayMs: number; maxDelayMs: number }
   #attempts = 0
   #openedAtMs = 0
 
-  constructor(private readonly delays: { minDelayMs: number; maxDelayMs: number }) {}
+  constructor(delays: { minDelayMs: number; maxDelayMs: number }) {
+    this.delays = delays
+  }
 
   opened(): void {
     this.#openedAtMs = Date.now()

@@ -35,11 +35,13 @@ const OPTIONAL_NOTICES = new Set(['input_rate', 'inputs_unread', 'inputs_settled
 
 /** Emits a client's events. It drops duplicate notices, and those that the application has not asked for. */
 export class ClientEmitter extends Emitter<ClientEvents> {
+  private readonly notices: readonly string[]
   /** The last ledger that was reported as void or failed. */
   #lostSeq: number | undefined
 
-  constructor(private readonly notices: readonly string[]) {
+  constructor(notices: readonly string[]) {
     super(reportUncaught)
+    this.notices = notices
   }
 
   emitNotice(notice: Notice): void {

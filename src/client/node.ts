@@ -43,16 +43,12 @@ const NEVER_MS = 2 ** 31 - 1
 
 /** Times out on silence instead of a deadline, because a node that applies backpressure answers a close late. */
 class IdleTimeoutWebSocket extends WebSocket {
+  private readonly closingMs: number
   #socket: Socket | null = null
   #watch: NodeJS.Timeout | undefined
   proxyFailure: string | undefined
 
-  constructor(
-    url: string,
-    options: SocketOptions,
-    silentMs: number,
-    private readonly closingMs: number
-  ) {
+  constructor(url: string, options: SocketOptions, silentMs: number, closingMs: number) {
     const dial = new AbortController()
     // An unusable setting is reported before `super` returns.
     const onProxyFailure = (error: unknown): void =>
@@ -61,6 +57,7 @@ class IdleTimeoutWebSocket extends WebSocket {
       })
     const createConnection = openSocket(url, dial.signal, { onProxyFailure })
     super(url, { createConnection, ...options, closeTimeout: NEVER_MS } as SocketOptions)
+    this.closingMs = closingMs
     this.once('close', () => dial.abort())
     this.once('upgrade', ({ socket }) => {
       this.#socket = socket

@@ -56,17 +56,21 @@ const delay = (ms: number): Promise<void> => new Promise((resolve) => setTimeout
  * request goes to all nodes, and runs once.
  */
 export class QuorumClient {
+  /** The user as the contract sees it, in 64 hex digits. */
+  readonly publicKey: string
+  /** How many nodes must give the same answer. */
+  readonly agree: number
+  private readonly witnesses: Witnesses
+  private readonly signer: QuorumSigner
   readonly #seen = new Seen()
   readonly #stale = new StaleAnswers()
 
-  private constructor(
-    /** The user as the contract sees it, in 64 hex digits. */
-    readonly publicKey: string,
-    /** How many nodes must give the same answer. */
-    readonly agree: number,
-    private readonly witnesses: Witnesses,
-    private readonly signer: QuorumSigner
-  ) {}
+  private constructor(publicKey: string, agree: number, witnesses: Witnesses, signer: QuorumSigner) {
+    this.publicKey = publicKey
+    this.agree = agree
+    this.witnesses = witnesses
+    this.signer = signer
+  }
 
   /** @internal Vue puts no proxy around an object with a tag. A proxy could not reach the private fields. */
   get [Symbol.toStringTag](): string {

@@ -62,6 +62,7 @@ const UNANSWERED = new Set<ClientErrorCode>([
 
 /** Runs a client's reads. It tries the other nodes if one is silent, is cut off, or lacks the state for a read. */
 export class Reader {
+  private readonly host: ReadHost
   readonly #search: Search
   readonly #stale = new StaleAnswers()
   /** Ends the one read that is being tried at another node too. Null if there is none. */
@@ -71,7 +72,8 @@ export class Reader {
   /** The other nodes take turns, so that two liars cannot cover for each other for ever. */
   #checks = 0
 
-  constructor(private readonly host: ReadHost) {
+  constructor(host: ReadHost) {
+    this.host = host
     this.#search = new Search(host.otherNodes)
   }
 

@@ -58,6 +58,10 @@ export const READ_BLAMED = 'read'
 
 /** Matches answers to reads by id. Reads beyond the node's concurrency limit wait here. */
 export class PendingReads {
+  private readonly socket: WebSocketLike
+  private readonly tag: Uint8Array
+  private readonly seen: Seen
+  private readonly sentBytes: SentBytes
   /** True once the client itself has given up this node, so that no read was the cause. */
   isLeft = false
   /** How many reads the node has answered or refused. */
@@ -78,12 +82,12 @@ export class PendingReads {
   /** A position means something only in its network, which the node names after it has announced reads. */
   #awaitsNetwork = false
 
-  constructor(
-    private readonly socket: WebSocketLike,
-    private readonly tag: Uint8Array,
-    private readonly seen = new Seen(),
-    private readonly sentBytes = new SentBytes()
-  ) {}
+  constructor(socket: WebSocketLike, tag: Uint8Array, seen = new Seen(), sentBytes = new SentBytes()) {
+    this.socket = socket
+    this.tag = tag
+    this.seen = seen
+    this.sentBytes = sentBytes
+  }
 
   /**
    * @param after a ledger that the state must include, beside those that the client has seen

@@ -8,11 +8,14 @@ export const SHORT_STAY_MS = 3000
  * unbounded search would spend all time on reconnecting.
  */
 export class Search {
+  private readonly otherNodes: number
   #moves = 0
   #movedMs = 0
 
   /** @param otherNodes how many other nodes the client can move to */
-  constructor(private readonly otherNodes: number) {}
+  constructor(otherNodes: number) {
+    this.otherNodes = otherNodes
+  }
 
   /** True once every other node has been tried. */
   get isExhausted(): boolean {

@@ -112,16 +112,28 @@ export function forkSignal(signal: Ending): () => AbortSignal {
 }
 
 class Waiter<Key, Data, Result> {
+  private readonly entries: Map<Key, unknown>
+  private readonly key: Key
+  readonly data: Data
+  private readonly signal: Ending
+  private readonly fulfil: (result: Result) => void
+  private readonly fail: (error: unknown) => void
   readonly #onAbort: () => void
 
   constructor(
-    private readonly entries: Map<Key, unknown>,
-    private readonly key: Key,
-    readonly data: Data,
-    private readonly signal: Ending,
-    private readonly fulfil: (result: Result) => void,
-    private readonly fail: (error: unknown) => void
+    entries: Map<Key, unknown>,
+    key: Key,
+    data: Data,
+    signal: Ending,
+    fulfil: (result: Result) => void,
+    fail: (error: unknown) => void
   ) {
+    this.entries = entries
+    this.key = key
+    this.data = data
+    this.signal = signal
+    this.fulfil = fulfil
+    this.fail = fail
     this.#onAbort = () => this.reject(signal.reason)
     signal.addEventListener('abort', this.#onAbort)
   }

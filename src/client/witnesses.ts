@@ -20,6 +20,8 @@ export interface Witness {
 
 /** One user's connections to several nodes. A lost node is dialled again when witnesses are next needed. */
 export class Witnesses {
+  private urls: string[]
+  private readonly options: ClientOptions
   readonly #connected = new Map<string, Witness>()
   readonly #dials = new Map<string, AbortController>()
   readonly #failures = new Map<string, { reason: string; timeMs: number }>()
@@ -27,10 +29,9 @@ export class Witnesses {
   readonly #onAbort = (): void => void this.close()
   #isClosed: boolean
 
-  constructor(
-    private urls: string[],
-    private readonly options: ClientOptions
-  ) {
+  constructor(urls: string[], options: ClientOptions) {
+    this.urls = urls
+    this.options = options
     options.signal?.addEventListener('abort', this.#onAbort)
     this.#isClosed = options.signal?.aborted === true
   }

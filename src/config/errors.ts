@@ -59,10 +59,13 @@ export type Report = (code: ConfigErrorCode, key: string, text: string, other?: 
 
 /** Collects the mistakes in hp.cfg, so that the operator learns all of them at once. */
 export class ConfigProblems {
+  private readonly overridden: readonly string[]
   readonly #found: ConfigProblem[] = []
 
   /** @param overridden the keys that come from the environment, whose mistakes name their variables */
-  constructor(private readonly overridden: readonly string[] = []) {}
+  constructor(overridden: readonly string[] = []) {
+    this.overridden = overridden
+  }
 
   readonly report: Report = (code, key, text, other) => {
     const names = this.overridden.filter((name) => name === key || name === other).map(variableOf)

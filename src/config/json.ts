@@ -16,8 +16,11 @@ export interface JsonProblem {
 const MAX_DEPTH = 32
 
 class Found extends Error {
-  constructor(readonly problem: JsonProblem) {
+  readonly problem: JsonProblem
+
+  constructor(problem: JsonProblem) {
     super(problem.reason)
+    this.problem = problem
   }
 }
 

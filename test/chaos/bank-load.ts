@@ -11,15 +11,16 @@ export const hasCode = (error: unknown, ...codes: string[]): boolean =>
 
 /** Users of a bank. Their nodes stay up, so they learn the fate of every transfer, and the books stay exact. */
 export class BankLoad {
+  private readonly clients: HotPocketClient[]
+  private readonly books: Books
   reads = 0
   /** Transfers whose ledger was void or failed. */
   undone = 0
   readonly #tellers: Teller[]
 
-  private constructor(
-    private readonly clients: HotPocketClient[],
-    private readonly books: Books
-  ) {
+  private constructor(clients: HotPocketClient[], books: Books) {
+    this.clients = clients
+    this.books = books
     this.#tellers = clients.map((client) => ({
       request: (message) => client.request(message, { timeoutMs: ANSWER_MS }),
       read: (message) => client.read(message, { timeoutMs: ANSWER_MS })

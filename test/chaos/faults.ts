@@ -36,17 +36,21 @@ const REMOVE_JOURNAL: Remedy = {
 
 /** Hurts one node as planned, and heals it. What was done is told in the timeline and counted. */
 export class Faults {
+  private readonly network: ChaosNetwork
+  private readonly watch: Watch
+  private readonly timeline: Timeline
+  /** True while a recovery is one that the network can give: a quorum was there all the time. */
+  private readonly isMeasured: () => boolean
   readonly counts = new Map<string, number>()
   /** The nodes that still have the store that was damaged. Only they may refuse to start, or repair their ledgers. */
   readonly damagedStores = new Set<number>()
 
-  constructor(
-    private readonly network: ChaosNetwork,
-    private readonly watch: Watch,
-    private readonly timeline: Timeline,
-    /** True while a recovery is one that the network can give: a quorum was there all the time. */
-    private readonly isMeasured: () => boolean
-  ) {}
+  constructor(network: ChaosNetwork, watch: Watch, timeline: Timeline, isMeasured: () => boolean) {
+    this.network = network
+    this.watch = watch
+    this.timeline = timeline
+    this.isMeasured = isMeasured
+  }
 
   async run(plan: FaultPlan): Promise<void> {
     await delay(plan.afterMs)

@@ -19,6 +19,8 @@ interface Line {
  * link from any node to any other can be cut, in one direction or both. Works for any user on Linux.
  */
 export class LinkProxy {
+  private readonly targets: number[]
+  private readonly pidOf: (node: number) => number | null
   readonly #servers: Server[] = []
   readonly #lines = new Set<Line>()
   readonly #states = new Map<string, LinkState>()
@@ -28,10 +30,10 @@ export class LinkProxy {
    * @param targets for each node the port it listens on
    * @param pidOf the process of a node, null while it does not run
    */
-  private constructor(
-    private readonly targets: number[],
-    private readonly pidOf: (node: number) => number | null
-  ) {}
+  private constructor(targets: number[], pidOf: (node: number) => number | null) {
+    this.targets = targets
+    this.pidOf = pidOf
+  }
 
   /** @param ports for each node the port that others dial it by */
   static async start(ports: number[], targets: number[], pidOf: (node: number) => number | null): Promise<LinkProxy> {

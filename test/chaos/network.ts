@@ -25,18 +25,23 @@ const FLAGS = ['--single-threaded-gc']
 
 /** The nodes of one seed: real processes in one directory, with a proxy between each two of them. */
 export class ChaosNetwork {
+  readonly manifest: Manifest
+  readonly dir: string
+  readonly nodes: NodeProcess[]
+  readonly links: LinkProxy
+  /** By which nodes are dialled. */
+  private readonly proxyPorts: number[]
   readonly keys: KeyPair[] = []
   readonly #mounted: string[] = []
   readonly #others = new Map<string, string>()
 
-  private constructor(
-    readonly manifest: Manifest,
-    readonly dir: string,
-    readonly nodes: NodeProcess[],
-    readonly links: LinkProxy,
-    /** By which nodes are dialled. */
-    private readonly proxyPorts: number[]
-  ) {}
+  private constructor(manifest: Manifest, dir: string, nodes: NodeProcess[], links: LinkProxy, proxyPorts: number[]) {
+    this.manifest = manifest
+    this.dir = dir
+    this.nodes = nodes
+    this.links = links
+    this.proxyPorts = proxyPorts
+  }
 
   /** @param project a contract's folder, which stands in for the manifest's contract */
   static async create(manifest: Manifest, project?: string, build = OWN_BUILD): Promise<ChaosNetwork> {

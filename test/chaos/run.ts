@@ -88,17 +88,19 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosOutcome> {
 }
 
 class ChaosRun {
+  private readonly manifest: Manifest
+  private readonly network: ChaosNetwork
+  private readonly timeline: Timeline
   readonly watch: Watch
   readonly faults: Faults
   readonly users: ChaosUser[] = []
   rounds = 0
   #isMeasured = false
 
-  constructor(
-    private readonly manifest: Manifest,
-    private readonly network: ChaosNetwork,
-    private readonly timeline: Timeline
-  ) {
+  constructor(manifest: Manifest, network: ChaosNetwork, timeline: Timeline) {
+    this.manifest = manifest
+    this.network = network
+    this.timeline = timeline
     this.watch = new Watch(network, timeline)
     this.faults = new Faults(network, this.watch, timeline, () => this.#isMeasured)
   }

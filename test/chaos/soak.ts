@@ -81,18 +81,21 @@ export async function runSoak(options: SoakOptions): Promise<SoakOutcome> {
 }
 
 class Soak {
+  private readonly options: SoakOptions
+  private readonly network: ChaosNetwork
+  private readonly project: string
+  private readonly timeline: Timeline
   readonly watch: Watch
   readonly #faults: Faults
   readonly #random = new Random(1)
   readonly #samples = new Map<string, number[]>()
   #edition = 0
 
-  constructor(
-    private readonly options: SoakOptions,
-    private readonly network: ChaosNetwork,
-    private readonly project: string,
-    private readonly timeline: Timeline
-  ) {
+  constructor(options: SoakOptions, network: ChaosNetwork, project: string, timeline: Timeline) {
+    this.options = options
+    this.network = network
+    this.project = project
+    this.timeline = timeline
     this.watch = new Watch(network, timeline)
     this.#faults = new Faults(network, this.watch, timeline, () => true)
   }

@@ -32,6 +32,12 @@ const DEADLINE_CHECK_MS = 500
 
 /** One user: sends numbered lines to one node, hears answers from that one and maybe from another. */
 export class ChaosUser {
+  readonly name: string
+  readonly plan: UserPlan
+  /** By node. */
+  private readonly urls: string[]
+  /** The part of an answer that is the line it answers. */
+  private readonly lineOf: (answer: string) => string
   readonly sent: Sent[] = []
   readonly heard: Heard[] = []
   readonly keyPair: KeyPair = createKeyPair()
@@ -47,14 +53,12 @@ export class ChaosUser {
   #talking: Promise<void> = Promise.resolve()
   #next = 0
 
-  constructor(
-    readonly name: string,
-    readonly plan: UserPlan,
-    /** By node. */
-    private readonly urls: string[],
-    /** The part of an answer that is the line it answers. */
-    private readonly lineOf: (answer: string) => string
-  ) {}
+  constructor(name: string, plan: UserPlan, urls: string[], lineOf: (answer: string) => string) {
+    this.name = name
+    this.plan = plan
+    this.urls = urls
+    this.lineOf = lineOf
+  }
 
   get isConnected(): boolean {
     return this.#isConnected

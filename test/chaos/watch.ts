@@ -27,6 +27,8 @@ interface Recovering {
 
 /** Looks at every node all the time: that no two tell of different ledgers, that none ends by itself, who is back and when. */
 export class Watch {
+  private readonly network: ChaosNetwork
+  private readonly timeline: Timeline
   readonly recoveries: Recovery[] = []
   readonly #hashes = new Map<number, { hash: string; node: number }>()
   readonly #statuses: (NodeStatus | null)[]
@@ -44,10 +46,9 @@ export class Watch {
   #stopped = false
   #loops: Promise<void>[] = []
 
-  constructor(
-    private readonly network: ChaosNetwork,
-    private readonly timeline: Timeline
-  ) {
+  constructor(network: ChaosNetwork, timeline: Timeline) {
+    this.network = network
+    this.timeline = timeline
     this.#statuses = network.nodes.map(() => null)
     this.#tips = network.nodes.map(() => 0)
   }

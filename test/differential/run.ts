@@ -41,14 +41,16 @@ export interface Outcome {
 const show = ({ status, body }: Reply): string => `${status} ${body.slice(0, 400)}`
 
 class Comparison {
+  private readonly network: GalleryNetwork
+  private readonly sendBare: Send
+  private readonly logPath: string
   readonly outcome: Outcome = { findings: [], responses: 0, undone: 0, pages: 0, serversKilled: 0 }
   readonly #caller: Caller
 
-  constructor(
-    private readonly network: GalleryNetwork,
-    private readonly sendBare: Send,
-    private readonly logPath: string
-  ) {
+  constructor(network: GalleryNetwork, sendBare: Send, logPath: string) {
+    this.network = network
+    this.sendBare = sendBare
+    this.logPath = logPath
     this.#caller = new Caller(network)
   }
 

@@ -72,9 +72,12 @@ export async function withNodes<T>(
 
 /** A careful user, as docs/http.md describes one: it repeats a request under one key, and reads its own writes. */
 export class Caller {
+  private readonly network: GalleryNetwork
   #newestLedger = 0
 
-  constructor(private readonly network: GalleryNetwork) {}
+  constructor(network: GalleryNetwork) {
+    this.network = network
+  }
 
   async send(call: Call): Promise<Reply> {
     const { method, target, node } = call

@@ -26,6 +26,7 @@ export interface Answer {
 
 /** What lasts from one request of a visit to the next. */
 export class Session {
+  readonly isPatient: boolean
   readonly cookies = new Map<string, string>()
   /** Sent with each request, such as a token. */
   readonly headers: Record<string, string> = {}
@@ -33,7 +34,9 @@ export class Session {
   readonly known = new Map<string, string>()
 
   /** @param isPatient keeps asking for an answer that is slow to come, as on an overloaded machine */
-  constructor(readonly isPatient = false) {}
+  constructor(isPatient = false) {
+    this.isPatient = isPatient
+  }
 
   /** Takes over another's login. */
   copy({ cookies, headers, known }: Session): void {
@@ -49,6 +52,8 @@ function encode({ json, form, body }: Sent): { body: RequestInit['body']; type: 
 }
 
 export class Browser {
+  readonly origin: string
+  readonly session: Session
   /** The method, status and media type of each exchange. Paths are left out, because they hold random ids. */
   readonly seen: string[] = []
   /** The time from each request to the end of its answer, added up. */
@@ -56,10 +61,10 @@ export class Browser {
   /** How many requests have gone through a ledger. A node gives each of those a key. */
   ledgers = 0
 
-  constructor(
-    readonly origin: string,
-    readonly session: Session
-  ) {}
+  constructor(origin: string, session: Session) {
+    this.origin = origin
+    this.session = session
+  }
 
   /** @throws unless the answer has the expected status */
   async send(method: string, path: string, expected: number, sent: Sent = {}): Promise<Answer> {

@@ -69,12 +69,15 @@ async function loadBuild(checkout: string | undefined) {
 }
 
 export class GalleryNetwork implements Site {
+  readonly nodes: NodeProcess[]
   /** The unrest up to `expectCalm`. */
   during: Unrest | null = null
   serversKilled = 0
   readonly takesWritesAtOnce = true
 
-  private constructor(readonly nodes: NodeProcess[]) {}
+  private constructor(nodes: NodeProcess[]) {
+    this.nodes = nodes
+  }
 
   /** Runs the project in `dir` during `use`. */
   static async with<T>(

@@ -41,14 +41,13 @@ const summarize = (pages: Page[]): Sample => ({
 
 /** A reader and a writer at one site. They share the account, since most programs have only one. */
 class Visitors {
+  private readonly visit: Visit
   readonly #reader: Browser
   readonly #writer: Browser
   #notes = 0
 
-  constructor(
-    private readonly visit: Visit,
-    site: Site
-  ) {
+  constructor(visit: Visit, site: Site) {
+    this.visit = visit
     this.#reader = new Browser(site.originOf(0), new Session(true))
     this.#writer = new Browser(site.originOf(0), new Session(true))
   }

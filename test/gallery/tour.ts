@@ -42,17 +42,21 @@ export interface Plan {
 }
 
 class Tourist {
+  private readonly visit: Visit
+  private readonly site: Site
+  private readonly session: Session
+  private readonly onStep: (step: Step) => void
   readonly steps: Step[] = []
   readonly acknowledged: string[] = []
   failed = 0
   #notes = 0
 
-  constructor(
-    private readonly visit: Visit,
-    private readonly site: Site,
-    private readonly session: Session,
-    private readonly onStep: (step: Step) => void
-  ) {}
+  constructor(visit: Visit, site: Site, session: Session, onStep: (step: Step) => void) {
+    this.visit = visit
+    this.site = site
+    this.session = session
+    this.onStep = onStep
+  }
 
   /** A failed step does not end the tour, so that what was acknowledged before it is still looked for. */
   async #step(what: string, node: number, act: (browser: Browser) => Promise<unknown>): Promise<boolean> {

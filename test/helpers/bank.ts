@@ -56,11 +56,13 @@ interface Page {
 
 /** Uses a bank, and keeps the sum that each page of its accounts must have. A lost or repeated transfer changes two of them. */
 export class Books {
+  readonly accounts: number
   transfers = 0
   readonly #pages: Page[] = []
   readonly #random = new Random(FIRST_SEED)
 
-  constructor(readonly accounts: number) {
+  constructor(accounts: number) {
+    this.accounts = accounts
     for (let first = 0; first < accounts; first += PAGE) {
       const end = Math.min(accounts, first + PAGE)
       this.#pages.push({ first, end, sum: (end - first) * FIRST_BALANCE })

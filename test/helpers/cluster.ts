@@ -46,14 +46,17 @@ export async function makeTempDir(): Promise<string> {
 
 /** A whole network in real processes on the loopback; stopped and removed after the test. */
 export class Cluster {
+  readonly dir: string
+  /** Validators first, then observers. */
+  readonly nodes: NodeProcess[]
+  readonly validators: number
   readonly users: User[] = []
 
-  private constructor(
-    readonly dir: string,
-    /** Validators first, then observers. */
-    readonly nodes: NodeProcess[],
-    readonly validators: number
-  ) {}
+  private constructor(dir: string, nodes: NodeProcess[], validators: number) {
+    this.dir = dir
+    this.nodes = nodes
+    this.validators = validators
+  }
 
   /** Makes the directories; nothing runs yet. */
   static async create(options: ClusterOptions): Promise<Cluster> {

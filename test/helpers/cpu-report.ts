@@ -12,7 +12,11 @@ const seconds = (ms = 0): string => (ms / 1000).toFixed(1).padStart(7)
 
 /** Appends a line for each test file to `path`: its CPU time, its duration and its name. */
 export class CpuReporter implements Reporter {
-  constructor(private readonly path: string) {}
+  private readonly path: string
+
+  constructor(path: string) {
+    this.path = path
+  }
 
   onTestModuleEnd(file: TestModule): void {
     const times = seconds(file.meta().cpuMs) + seconds(file.diagnostic().duration)

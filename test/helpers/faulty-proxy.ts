@@ -86,11 +86,15 @@ export async function openFaultyProxy(nodePort: number, faults: Faults = {}): Pr
 }
 
 class Relay {
-  constructor(
-    private readonly nodePort: number,
-    private readonly faults: Faults,
-    private readonly proxy: FaultyProxy
-  ) {}
+  private readonly nodePort: number
+  private readonly faults: Faults
+  private readonly proxy: FaultyProxy
+
+  constructor(nodePort: number, faults: Faults, proxy: FaultyProxy) {
+    this.nodePort = nodePort
+    this.faults = faults
+    this.proxy = proxy
+  }
 
   refusalOf({ url = '', headers }: IncomingMessage): number | null {
     const { status, prefix = '', login } = this.faults

@@ -46,14 +46,17 @@ export async function askForGenesis(address: string): Promise<Genesis> {
 
 /** A libp2p node with one connection, on which it opens any stream and writes any bytes. */
 export class HostilePeer {
+  readonly node: Libp2p
+  readonly connection: Connection
+  readonly keys: KeyPair
+  readonly genesis: Genesis
   readonly networkId: string
 
-  private constructor(
-    readonly node: Libp2p,
-    readonly connection: Connection,
-    readonly keys: KeyPair,
-    readonly genesis: Genesis
-  ) {
+  private constructor(node: Libp2p, connection: Connection, keys: KeyPair, genesis: Genesis) {
+    this.node = node
+    this.connection = connection
+    this.keys = keys
+    this.genesis = genesis
     this.networkId = networkIdOf(genesis)
   }
 

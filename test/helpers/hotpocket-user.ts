@@ -51,12 +51,13 @@ let nonce = 1000
 
 /** A user of the unmodified npm package, closed after the test. */
 export class HotPocketUser {
+  readonly client: Client
+  readonly keys: Keys
   readonly events: OutputEvent[] = []
 
-  private constructor(
-    readonly client: Client,
-    readonly keys: Keys
-  ) {
+  private constructor(client: Client, keys: Keys) {
+    this.client = client
+    this.keys = keys
     client.on<OutputEvent>(HotPocket.events.contractOutput, (event) => this.events.push(event))
   }
 

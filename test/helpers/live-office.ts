@@ -26,6 +26,7 @@ export type Task = { id: number; firm: string; title: string | null; rank: numbe
 const sqlite = await initSqlite()
 
 export class LiveOffice {
+  private readonly random: Random
   /** Each user's firm. The contract refuses a user without one. */
   readonly firms = new Map<string, string | null>()
   reads = 0
@@ -41,7 +42,8 @@ export class LiveOffice {
   #outputs = new Outputs()
   #announcements = new Announcements(this.#outputs)
 
-  constructor(private readonly random: Random) {
+  constructor(random: Random) {
+    this.random = random
     this.sql('CREATE TABLE tasks (id INTEGER PRIMARY KEY, firm TEXT, title TEXT COLLATE NOCASE, rank REAL)')
     this.#db.createFunction(SQL_FOLD, (_, bytes) => foldBytes(bytes as Uint8Array))
     onTestFinished(() => this.#db.close())

@@ -49,16 +49,18 @@ function ownControlGroups(): string[] {
 }
 
 export class Machine {
+  readonly name: string
+  /** The machine's files, as the test sees them. */
+  readonly root: string
+  readonly namespace: string
   #container: ChildProcess | undefined
   #init = ''
   readonly #groups: string[]
 
-  constructor(
-    readonly name: string,
-    /** The machine's files, as the test sees them. */
-    readonly root: string,
-    readonly namespace: string
-  ) {
+  constructor(name: string, root: string, namespace: string) {
+    this.name = name
+    this.root = root
+    this.namespace = namespace
     this.#groups = ownControlGroups().map((group) => join(group, namespace))
   }
 

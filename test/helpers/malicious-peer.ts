@@ -49,12 +49,11 @@ export interface MaliciousOptions {
 
 /** A peer that passes hello with any key, and then sends well-formed but hostile messages. */
 export class MaliciousPeer extends Forger {
-  private constructor(
-    readonly network: Network,
-    genesis: Genesis,
-    keys: KeyPair
-  ) {
+  readonly network: Network
+
+  private constructor(network: Network, genesis: Genesis, keys: KeyPair) {
     super(genesis, keys)
+    this.network = network
     network.onGossip('consensus', (bytes) => {
       this.#follow(bytes)
       return 'accept'

@@ -2,7 +2,11 @@ import type { JournalFile } from '../../src/engine/replication/driver/journal.ts
 
 /** A journal's file that is a buffer. */
 export class MemoryFile implements JournalFile {
-  constructor(public bytes: Uint8Array = new Uint8Array(0)) {}
+  bytes: Uint8Array
+
+  constructor(bytes: Uint8Array = new Uint8Array(0)) {
+    this.bytes = bytes
+  }
   async read(): Promise<Uint8Array> {
     return this.bytes
   }

@@ -39,6 +39,11 @@ const LEVEL_WARN = 40
 
 /** One node as a child process; may be started again after its end. */
 export class NodeProcess {
+  readonly dir: string
+  readonly publicKey: string
+  readonly userUrl: string
+  readonly ports: { pubport: number; peerport: number; tcpport: number }
+  launcher: string[]
   readonly logPath: string
   /** Flags of Node.js for the next start. */
   nodeFlags: string[] = []
@@ -56,12 +61,17 @@ export class NodeProcess {
    * @param launcher a program with arguments that starts what follows in its own place, such as `ip netns exec NAME`
    */
   constructor(
-    readonly dir: string,
-    readonly publicKey: string,
-    readonly userUrl: string,
-    readonly ports: { pubport: number; peerport: number; tcpport: number },
-    public launcher: string[] = []
+    dir: string,
+    publicKey: string,
+    userUrl: string,
+    ports: { pubport: number; peerport: number; tcpport: number },
+    launcher: string[] = []
   ) {
+    this.dir = dir
+    this.publicKey = publicKey
+    this.userUrl = userUrl
+    this.ports = ports
+    this.launcher = launcher
     this.logPath = join(dir, 'log', 'node.log')
   }
 

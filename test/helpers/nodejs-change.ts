@@ -17,12 +17,14 @@ const NODES = 4
 
 /** What the users and operators of a network do. */
 class Operators {
+  readonly network: GalleryNetwork
+  readonly path: string
   #count = 0
 
-  constructor(
-    readonly network: GalleryNetwork,
-    readonly path: string
-  ) {}
+  constructor(network: GalleryNetwork, path: string) {
+    this.network = network
+    this.path = path
+  }
 
   get first(): NodeProcess {
     return this.network.nodes[0] as NodeProcess

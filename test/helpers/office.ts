@@ -23,7 +23,11 @@ export const NEEDS_OFFICE = needs(
 type Environment = Record<string, string>
 
 export class Place {
-  constructor(readonly pid: number) {}
+  readonly pid: number
+
+  constructor(pid: number) {
+    this.pid = pid
+  }
 
   /** Starts a program that gets none of this machine's variables for proxies, and ends with the test. */
   start(command: string[], env: Environment = {}) {

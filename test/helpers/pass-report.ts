@@ -4,7 +4,11 @@ import { findUnexpected, isSkippedWhole, listSkipped } from './skip-report.ts'
 
 /** Writes the names of the files that have passed whole to `path`, so that the release list repeats only the others. */
 export class PassReporter implements Reporter {
-  constructor(private readonly path: string) {}
+  private readonly path: string
+
+  constructor(path: string) {
+    this.path = path
+  }
 
   /** Vitest tells why a test has failed only at the end, which may be an hour away. */
   onTestCaseResult(test: TestCase): void {

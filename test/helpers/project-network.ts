@@ -15,11 +15,13 @@ export async function succeed(...args: string[]): Promise<{ stdout: string; stde
 
 /** A network that is made as the guides say, with `init`, `new`, `invite` and `join`, and so has their defaults. */
 export class ProjectNetwork {
+  readonly dir: string
   readonly project: string
   /** What the last `join` has printed. */
   joinOutput = ''
 
-  private constructor(readonly dir: string) {
+  private constructor(dir: string) {
+    this.dir = dir
     this.project = join(dir, 'project')
   }
 

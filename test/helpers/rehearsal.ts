@@ -22,6 +22,7 @@ const ABSTENTION_LEFT_MS = 5000
 
 /** Carries out operators' procedures on a network of obedient.sh, while a user of each node keeps sending. */
 export class Rehearsal {
+  readonly cluster: Cluster
   /** Set this once a validator votes without its journal, as a needed one does. It may contradict itself then. */
   hasForgottenVotes = false
   /** The users of restored nodes, who may get answers again. */
@@ -29,7 +30,9 @@ export class Rehearsal {
   readonly #talkers = new Map<NodeProcess, Talker>()
   #count = 0
 
-  constructor(readonly cluster: Cluster) {}
+  constructor(cluster: Cluster) {
+    this.cluster = cluster
+  }
 
   get running(): NodeProcess[] {
     return this.cluster.nodes.filter((node) => node.isRunning)

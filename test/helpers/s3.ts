@@ -29,12 +29,14 @@ secret_access_key = ${secret}
 
 /** Serves each folder in `folder` as a bucket. */
 export class S3Server {
+  readonly folder: string
+  readonly port: number
   #child: ChildProcess | undefined
 
-  private constructor(
-    readonly folder: string,
-    readonly port: number
-  ) {}
+  private constructor(folder: string, port: number) {
+    this.folder = folder
+    this.port = port
+  }
 
   static async start(folder: string): Promise<S3Server> {
     await mkdir(join(folder, 'bucket'), { recursive: true })

@@ -100,7 +100,11 @@ function fail(why: string, tests: SkippedTest[]): void {
 
 /** Records which tests were skipped, and why. A run that has skipped all its tests fails, whatever the reason. */
 export class SkipReporter implements Reporter {
-  constructor(private readonly options: SkipOptions) {}
+  private readonly options: SkipOptions
+
+  constructor(options: SkipOptions) {
+    this.options = options
+  }
 
   onTestRunEnd(modules: readonly TestModule[]): void {
     const { filesLeftOut, failsOnSkip, chosen, path = PATH } = this.options

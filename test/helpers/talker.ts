@@ -6,18 +6,21 @@ import type { User } from './user.ts'
  * connection ends may or may not be in a ledger.
  */
 export class Talker {
+  readonly user: User
+  readonly name: string
+  /** The pause between an answer and the next note. */
+  pauseMs: number
+  private readonly command: 'note' | 'slow'
   readonly sent: string[] = []
   readonly answered = new Set<string>()
   #stopped = false
   readonly #done: Promise<void>
 
-  constructor(
-    readonly user: User,
-    readonly name: string,
-    /** The pause between an answer and the next note. */
-    public pauseMs = 0,
-    private readonly command: 'note' | 'slow' = 'note'
-  ) {
+  constructor(user: User, name: string, pauseMs = 0, command: 'note' | 'slow' = 'note') {
+    this.user = user
+    this.name = name
+    this.pauseMs = pauseMs
+    this.command = command
     this.#done = this.#talk()
   }
 

@@ -12,6 +12,10 @@ export interface ConnectOptions {
 
 /** A user of the network, with everything that the nodes told them. */
 export class User {
+  readonly client: HotPocketClient
+  readonly keyPair: KeyPair
+  /** Supplies further details for the error of a failed wait. */
+  private readonly context: () => Promise<string>
   readonly outputs: Uint8Array[] = []
   readonly notices: Notice[] = []
   /** Reasons of connections that ended. */
@@ -19,12 +23,10 @@ export class User {
   readonly #events = new EventEmitter()
   #text = ''
 
-  private constructor(
-    readonly client: HotPocketClient,
-    readonly keyPair: KeyPair,
-    /** Supplies further details for the error of a failed wait. */
-    private readonly context: () => Promise<string>
-  ) {
+  private constructor(client: HotPocketClient, keyPair: KeyPair, context: () => Promise<string>) {
+    this.client = client
+    this.keyPair = keyPair
+    this.context = context
     client.on('output', ({ bytes }) => {
       this.outputs.push(bytes)
       this.#text += Buffer.from(bytes).toString('latin1')

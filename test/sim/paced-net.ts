@@ -10,16 +10,18 @@ const ANSWER = { ...RESULT, outputsRoot: hashOf('answer') }
 
 /** A validator that executes one ledger after another. */
 class PacedValidator {
+  readonly key: PublicKey
+  private readonly net: PacedNet
+  /** Its first execution takes so much longer, ms. */
+  private delayMs: number
   readonly core: Consensus
   #executed = TIP.seq
   #isExecuting = false
 
-  constructor(
-    readonly key: PublicKey,
-    private readonly net: PacedNet,
-    /** Its first execution takes so much longer, ms. */
-    private delayMs: number
-  ) {
+  constructor(key: PublicKey, net: PacedNet, delayMs: number) {
+    this.key = key
+    this.net = net
+    this.delayMs = delayMs
     this.core = new Consensus({ self: key, config: net.config, tip: { ...TIP, inputCount: 1 } })
   }
 
@@ -78,6 +80,8 @@ class PacedValidator {
 
 /** A network without faults, in which only the executions take different times. */
 export class PacedNet {
+  readonly load: 'busy' | 'one input'
+  private readonly delayMaxMs: number
   readonly clock = new Clock()
   readonly config: ConsensusConfig
   /** The validators that have answered before the next ledger. */
@@ -89,11 +93,9 @@ export class PacedNet {
   readonly #random = new Random(7)
 
   /** @param lateMs how much longer each validator's first execution takes */
-  constructor(
-    lateMs: number[],
-    readonly load: 'busy' | 'one input',
-    private readonly delayMaxMs = 4
-  ) {
+  constructor(lateMs: number[], load: 'busy' | 'one input', delayMaxMs = 4) {
+    this.load = load
+    this.delayMaxMs = delayMaxMs
     this.config = makeConfig(lateMs.length)
     this.validators = this.config.unl.map((key, index) => new PacedValidator(key, this, lateMs[index]!))
   }

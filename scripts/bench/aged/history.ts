@@ -81,6 +81,7 @@ export async function writeHistory(path: string, plan: HistoryPlan): Promise<His
 }
 
 class ChainMaker {
+  private readonly plan: HistoryPlan
   readonly facts: HistoryFacts = { signatures: 0, requests: 0, ticket: '' }
   readonly #users = Array.from({ length: USERS }, () => new ThrowawaySigner())
   readonly #endMs = Date.now() - 30 * LEDGER_MS
@@ -89,7 +90,8 @@ class ChainMaker {
   #previous: Ledger
   #outputsRoot = codec.EMPTY_OUTPUTS_ROOT
 
-  constructor(private readonly plan: HistoryPlan) {
+  constructor(plan: HistoryPlan) {
+    this.plan = plan
     this.#validators = plan.validators
     this.#config = plan.genesis.config
     this.#previous = codec.genesisLedger(plan.genesis)

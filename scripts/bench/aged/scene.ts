@@ -14,6 +14,8 @@ export const PATIENCE_MS = 12 * 3_600_000
 const REQUEST_TIMEOUT_MS = 280_000
 
 export class Scene {
+  readonly dir: string
+  private readonly main: string
   readonly facts: Facts
   #node: NodeProcess | null = null
   #second: NodeProcess | null = null
@@ -21,10 +23,9 @@ export class Scene {
   #hasLeftGeneratedState = false
 
   /** @param main the build's `bin.cjs` */
-  constructor(
-    readonly dir: string,
-    private readonly main: string
-  ) {
+  constructor(dir: string, main: string) {
+    this.dir = dir
+    this.main = main
     this.facts = readFacts(dir)
   }
 

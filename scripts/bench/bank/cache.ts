@@ -27,7 +27,11 @@ function run(program: string, args: string[], options: { cwd?: string; env?: Nod
 }
 
 export class Cache {
-  constructor(readonly dir: string) {}
+  readonly dir: string
+
+  constructor(dir: string) {
+    this.dir = dir
+  }
 
   /** Its manual recommends the tag `nodebug` for production: debug messages cost time even if they are not logged. */
   cometbft(): string {

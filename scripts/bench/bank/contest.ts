@@ -48,6 +48,7 @@ function signalAll({ cluster }: Network, signal: 'SIGSTOP' | 'SIGCONT'): void {
 }
 
 export class Contest {
+  readonly layout: Layout
   readonly #networks: Network[] = []
   readonly #failure = new AbortController()
   readonly #signal: AbortSignal
@@ -57,11 +58,8 @@ export class Contest {
   #rounds: number
 
   /** @param firstRound lets each start have other seeds */
-  constructor(
-    readonly layout: Layout,
-    interrupted: AbortSignal,
-    firstRound = 0
-  ) {
+  constructor(layout: Layout, interrupted: AbortSignal, firstRound = 0) {
+    this.layout = layout
     this.#rounds = firstRound
     this.#signal = AbortSignal.any([this.#failure.signal, interrupted])
     // Each proxy and application of each network listens to it.

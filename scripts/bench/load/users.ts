@@ -28,6 +28,8 @@ interface Reply {
 
 /** An open loop of HTTP users: requests arrive on time, however many are unanswered. Each has a new key and address. */
 export class Users {
+  private readonly ports: number[]
+  private readonly requestMs: number
   /** The requests without an outcome, including those that wait to be repeated. */
   open = 0
   /** The number of failed requests for each status, and what the first of them was told. */
@@ -38,10 +40,9 @@ export class Users {
   #count = 0
   #isClosed = false
 
-  constructor(
-    private readonly ports: number[],
-    private readonly requestMs: number
-  ) {
+  constructor(ports: number[], requestMs: number) {
+    this.ports = ports
+    this.requestMs = requestMs
     this.workMs = Math.max(requestMs, FIRST_GUESS_MS)
   }
 

@@ -52,6 +52,8 @@ export interface Figures {
 }
 
 export class Office {
+  private readonly server: Server
+  private readonly signal: AbortSignal
   /** `awaited` has the time of the click for each order that the page has yet to show. */
   #desks: { page: Page; awaited: Map<string, number> }[] = []
   #waits: number[] = []
@@ -59,10 +61,10 @@ export class Office {
   #errors = 0
   #orders = 0
 
-  constructor(
-    private readonly server: Server,
-    private readonly signal: AbortSignal
-  ) {}
+  constructor(server: Server, signal: AbortSignal) {
+    this.server = server
+    this.signal = signal
+  }
 
   /** Opens further pages, and resolves when they show their lists. */
   async growTo(count: number): Promise<void> {

@@ -17,18 +17,19 @@ const START_MS = 600_000
 const portsOf = (index: number) => ({ pubport: 8080 + index, peerport: 22_000 + 10 * index, tcpport: 0 })
 
 export class Network {
+  readonly scene: Scene
+  readonly main: string
+  readonly dir: string
   readonly nodes: NodeProcess[] = []
   readonly shares: CpuShares
   readonly #ending = new AbortController()
   readonly #leavers: (() => Promise<unknown>)[] = []
   #enterFar: string[] = []
 
-  constructor(
-    readonly scene: Scene,
-    readonly main: string,
-    readonly dir: string,
-    reserved: number
-  ) {
+  constructor(scene: Scene, main: string, dir: string, reserved: number) {
+    this.scene = scene
+    this.main = main
+    this.dir = dir
     this.shares = new CpuShares(reserved)
   }
 

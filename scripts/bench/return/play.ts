@@ -38,6 +38,8 @@ const namesNoAbsentee = (status: NodeStatus | null): boolean =>
 
 /** Follows one node until it is caught up. */
 class Watch {
+  readonly node: NodeProcess
+  private readonly logged: number
   caughtUpSinceS: number | null = null
   allowedS: number | null = null
   lagWhenAllowedS: number | null = null
@@ -46,11 +48,9 @@ class Watch {
   #executedSeq: number
   #hasExecuted = false
 
-  constructor(
-    readonly node: NodeProcess,
-    stoppedSeq: number,
-    private readonly logged: number
-  ) {
+  constructor(node: NodeProcess, stoppedSeq: number, logged: number) {
+    this.node = node
+    this.logged = logged
     this.#executedSeq = stoppedSeq
   }
 

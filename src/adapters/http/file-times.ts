@@ -61,6 +61,10 @@ const willBeNormalised = (stats: fs.BigIntStats): boolean =>
   stats.isDirectory() ? (stats.mode & 0o7700n) !== 0o700n : stats.nlink > 1n
 
 export class FileTimes {
+  private readonly stateDir: string
+  private readonly isIgnored: (path: string) => boolean
+  private readonly isWanted: boolean | undefined
+  private readonly isOfCommand: boolean
   /** Null if no times are kept, and undefined before the first ledger. */
   #record: TimeRecord | null | undefined
   #isTraced = false
@@ -81,11 +85,16 @@ export class FileTimes {
    * @param isOfCommand a command has no start that could write a request's files again, so those get no digest
    */
   constructor(
-    private readonly stateDir: string,
-    private readonly isIgnored: (path: string) => boolean,
-    private readonly isWanted: boolean | undefined,
-    private readonly isOfCommand = false
-  ) {}
+    stateDir: string,
+    isIgnored: (path: string) => boolean,
+    isWanted: boolean | undefined,
+    isOfCommand = false
+  ) {
+    this.stateDir = stateDir
+    this.isIgnored = isIgnored
+    this.isWanted = isWanted
+    this.isOfCommand = isOfCommand
+  }
 
   get areKept(): boolean {
     return Boolean(this.#record)

@@ -39,6 +39,7 @@ function listNames(folder: string): string[] {
 }
 
 export class FolderWatch {
+  readonly root: string
   entries: Entries = new Map()
   readonly #watchers: fs.FSWatcher[] = []
   #named: string[] = []
@@ -47,7 +48,9 @@ export class FolderWatch {
   /** Node.js does not report that the kernel's queue has overflowed, so this many events count as that. */
   #eventsMax = 0
 
-  constructor(readonly root: string) {}
+  constructor(root: string) {
+    this.root = root
+  }
 
   get usesEvents(): boolean {
     return this.#watchers.length > 0

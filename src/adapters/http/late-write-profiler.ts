@@ -38,6 +38,9 @@ interface Server {
 }
 
 export class LateWriteProfiler {
+  private readonly changes: FileChanges
+  private readonly server: Server
+  private readonly lingerMs: number
   readonly #acknowledged: HttpRequest[] = []
   #unsaved = 0
   /** Some request has at most added lines to text files. Those may be logs, whatever their names. */
@@ -49,11 +52,11 @@ export class LateWriteProfiler {
   /** The late writes that came again when the requests were repeated. */
   readonly #repeatable: LateWrite[] = []
 
-  constructor(
-    private readonly changes: FileChanges,
-    private readonly server: Server,
-    private readonly lingerMs = 0
-  ) {}
+  constructor(changes: FileChanges, server: Server, lingerMs = 0) {
+    this.changes = changes
+    this.server = server
+    this.lingerMs = lingerMs
+  }
 
   /** Records a response. Call it once the server is quiet. */
   noteResponse(request: HttpRequest, status: number, beganNs: bigint): void {

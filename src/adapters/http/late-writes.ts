@@ -54,6 +54,9 @@ const mustSave = ({ method, headers }: HttpRequest): boolean =>
 export const isAcknowledged = (request: HttpRequest, status: number): boolean => mustSave(request) && status < 400
 
 export class LateWrites {
+  private readonly options: AdapterOptions
+  private readonly changes: Pick<FileChanges, 'findSince' | 'findDataSince'>
+  private readonly collect: () => Promise<unknown>
   /** Counts the requests of this ledger. */
   #count = 0
   /** Those that have succeeded without writing data. */
@@ -63,10 +66,14 @@ export class LateWrites {
 
   /** @param collect brings into the state what has been saved beside the code */
   constructor(
-    private readonly options: AdapterOptions,
-    private readonly changes: Pick<FileChanges, 'findSince' | 'findDataSince'>,
-    private readonly collect: () => Promise<unknown>
-  ) {}
+    options: AdapterOptions,
+    changes: Pick<FileChanges, 'findSince' | 'findDataSince'>,
+    collect: () => Promise<unknown>
+  ) {
+    this.options = options
+    this.changes = changes
+    this.collect = collect
+  }
 
   /** Call this for each request. Returns the reason if an earlier run has found that it cannot be saved. */
   admit(): string | undefined {

@@ -28,9 +28,12 @@ const hasOtherMode = (stats: BigIntStats): boolean =>
   stats.isDirectory() ? (stats.mode & 0o7700n) !== 0o700n : stats.isFile() && (stats.mode & 0o7600n) !== 0o600n
 
 export class NormalisedFiles {
+  private readonly stateDir: string
   #expected: { path: string; fingerprint: Fingerprint; before: string | null }[] = []
 
-  constructor(private readonly stateDir: string) {}
+  constructor(stateDir: string) {
+    this.stateDir = stateDir
+  }
 
   /** @param entries the state at the end of a ledger, if that may have written */
   expect(entries: Entries = new Map()): void {

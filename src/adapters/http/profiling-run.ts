@@ -28,6 +28,8 @@ interface Profiled {
 }
 
 export class ProfilingRun implements Run {
+  private readonly options: AdapterOptions
+  private readonly writer: Profiled
   readonly #late: LateWriteProfiler
   readonly #seen: Required<Pick<Profile, 'ports' | 'likelyPorts' | 'usedPort' | 'startMs' | 'requestMs'>> = {
     ports: [],
@@ -37,10 +39,9 @@ export class ProfilingRun implements Run {
     requestMs: 0
   }
 
-  constructor(
-    private readonly options: AdapterOptions,
-    private readonly writer: Profiled
-  ) {
+  constructor(options: AdapterOptions, writer: Profiled) {
+    this.options = options
+    this.writer = writer
     const server = { collect: writer.collect, repeat: (request: HttpRequest) => this.#repeat(request) }
     this.#late = new LateWriteProfiler(writer.changes, server, options.linger)
   }

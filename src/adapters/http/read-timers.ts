@@ -73,6 +73,7 @@ function readTimeout(id: string): { ms: number; isLeft: boolean } | null {
 }
 
 export class ReadTimers {
+  private readonly mayGuess: boolean
   /** By the thread's id. */
   #waits = new Map<string, Wait>()
   /** When they were last known to be true. */
@@ -82,7 +83,9 @@ export class ReadTimers {
   #awaited = 0
 
   /** @param mayGuess the project has said when its server saves, so timers that seem harmless may be ignored */
-  constructor(private readonly mayGuess: boolean) {}
+  constructor(mayGuess: boolean) {
+    this.mayGuess = mayGuess
+  }
 
   /** True if a timer may have run since the last read. */
   get hasRunOut(): boolean {

@@ -80,6 +80,9 @@ type Findings = Pick<ReadFacts, 'changes' | 'stray' | 'isBusy'>
 type Hold = 'appending' | 'other' | undefined
 
 export class ReadServer {
+  private readonly words: readonly string[]
+  private readonly options: AdapterOptions
+  private readonly folder: string
   readonly #copy: StateCopy
   readonly #byStart: StartChanges
   readonly #mirror: Mirror
@@ -108,12 +111,15 @@ export class ReadServer {
 
   /** @param copyDirs the places for the copy, the fastest first. They are replaced. */
   constructor(
-    private readonly words: readonly string[],
-    private readonly options: AdapterOptions,
+    words: readonly string[],
+    options: AdapterOptions,
     stateDir: string,
-    private readonly folder: string,
+    folder: string,
     ...copyDirs: string[]
   ) {
+    this.words = words
+    this.options = options
+    this.folder = folder
     const uploads = new UploadedBodies(options, stateDir)
     this.#copy = new StateCopy(agreedStateDir ?? stateDir, copyDirs, (path) => uploads.has(path))
     this.#byStart = new StartChanges(this.#copy)

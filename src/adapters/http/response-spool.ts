@@ -31,15 +31,17 @@ function removeUntaken(folder: string): void {
 
 /** The file of one response. A small response never touches the disk. */
 export class ResponseSpool {
+  private readonly folder: string
+  private readonly isWanted: (head: Head) => boolean
   #file: { name: string; fd: number; room: number } | null = null
   #bytes = 0
   #hasFailed = false
 
   /** @param isWanted tells whether a large response should become a file */
-  constructor(
-    private readonly folder: string,
-    private readonly isWanted: (head: Head) => boolean
-  ) {}
+  constructor(folder: string, isWanted: (head: Head) => boolean) {
+    this.folder = folder
+    this.isWanted = isWanted
+  }
 
   /** True if the body goes on beyond what the exchange has collected. */
   get hasMore(): boolean {

@@ -11,13 +11,16 @@ import { isInMemory, SMALL_COPY_BYTES } from './copy-layout.ts'
 import type { StateCopy } from './state-copy.ts'
 
 export class StartChanges {
+  private readonly copy: StateCopy
   /** A database stands for its journal and log too. The path of a folder ends with a slash. */
   readonly paths = new Set<string>()
   /** Null if this run of the server has begun without them. */
   #hashes: Map<string, string | null> | null = null
   #needsHashes = false
 
-  constructor(private readonly copy: StateCopy) {}
+  constructor(copy: StateCopy) {
+    this.copy = copy
+  }
 
   /** True if a doubt has come up that the next start will settle. */
   get lacksHashes(): boolean {

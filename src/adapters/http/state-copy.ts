@@ -51,6 +51,8 @@ function readFirstBlockWithoutCounters(database: string): Buffer {
 }
 
 export class StateCopy {
+  private readonly folders: string[]
+  private readonly isHidden
   readonly stateDir: string
   /** The state's files when they were last listed. */
   agreed: Entries = new Map()
@@ -70,11 +72,9 @@ export class StateCopy {
   #isWhole = false
 
   /** @param folders are replaced, unless the node has made the copy's place. It moves to the next when it outgrows one. */
-  constructor(
-    stateDir: string,
-    private readonly folders: string[],
-    private readonly isHidden = (_path: string) => false
-  ) {
+  constructor(stateDir: string, folders: string[], isHidden = (_path: string) => false) {
+    this.folders = folders
+    this.isHidden = isHidden
     this.stateDir = resolve(stateDir)
   }
 

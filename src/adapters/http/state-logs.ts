@@ -19,6 +19,7 @@ import { canCheckpoint, checkpointInPlace, findDatabases, journalModeOf, readGen
 import { GENERATION_BYTES } from '../wal-index.ts'
 
 export class StateLogs {
+  private readonly stateDir: string
   /**
    * The known databases in WAL mode. SQLite removes a log when the last connection closes. Whether that has happened
    * differs between nodes, so we remember the database and put its log back.
@@ -27,7 +28,9 @@ export class StateLogs {
   #journaled: string[] = []
   #generation = 0
 
-  constructor(private readonly stateDir: string) {}
+  constructor(stateDir: string) {
+    this.stateDir = stateDir
+  }
 
   /** Begins the generation of this ledger. It takes 48 bits of the hash, where SQLite itself relies on 32 random ones. */
   advance(ledgerHash: string): void {

@@ -34,6 +34,9 @@ const isOfSqlite = (place: string): boolean =>
 
 /** Lasts for one run of the server, and must exist before that starts. */
 export class WritableFiles {
+  private readonly watch: FolderWatch
+  private readonly isIgnored: (path: string) => boolean
+  private readonly isDisposable: (path: string) => boolean
   readonly #root: string
   readonly #isInMemory: boolean
   readonly #closes: CloseWatch | undefined
@@ -42,11 +45,10 @@ export class WritableFiles {
   #mapped = new Map<string, bigint | undefined>()
   #excessBytes = 0
 
-  constructor(
-    private readonly watch: FolderWatch,
-    private readonly isIgnored: (path: string) => boolean,
-    private readonly isDisposable: (path: string) => boolean
-  ) {
+  constructor(watch: FolderWatch, isIgnored: (path: string) => boolean, isDisposable: (path: string) => boolean) {
+    this.watch = watch
+    this.isIgnored = isIgnored
+    this.isDisposable = isDisposable
     this.#root = `${fs.realpathSync(watch.root)}/`
     this.#isInMemory = isInMemory(this.#root)
     const lent = process.env[CLOSE_WATCH] || (this.#isInMemory && process.env[MEMORY_WATCH])

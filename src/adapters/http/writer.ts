@@ -65,6 +65,10 @@ function describeSilence(seconds: number, port: number | undefined): string {
 const warnOfOverdue = (path: string, when: string): void => warnOperator(`the server wrote ${path} ${when}. ${OVERDUE}`)
 
 export class LedgerServer {
+  private readonly words: readonly string[]
+  private readonly options: AdapterOptions
+  private readonly stateDir: string
+  private readonly folder: string
   /** The node starts the adapter of a newly deployed program with this variable. The trial is its first ledger. */
   isOnTrial = process.env.HP_TRIAL === '1'
   readonly #mirror: Mirror
@@ -89,12 +93,11 @@ export class LedgerServer {
   /** When the last start of the server began. */
   #beganNs = 0n
 
-  constructor(
-    private readonly words: readonly string[],
-    private readonly options: AdapterOptions,
-    private readonly stateDir: string,
-    private readonly folder: string
-  ) {
+  constructor(words: readonly string[], options: AdapterOptions, stateDir: string, folder: string) {
+    this.words = words
+    this.options = options
+    this.stateDir = stateDir
+    this.folder = folder
     this.#mirror = new Mirror(options, stateDir, MIRROR_FOLDER)
     this.#local = new LocalFiles(options, stateDir)
     this.#uploads = new UploadedBodies(options, stateDir)

@@ -44,18 +44,22 @@ const OUTSIDE_COPY =
 type Runner = (place: Place) => Promise<Run>
 
 export class CommandReader {
+  private readonly options: AdapterOptions
+  private readonly stateDir: string
+  private readonly mirror: Mirror
+  private readonly folders: RunFolders
   #copy: StateCopy | undefined
   /** Exists while the copy is complete. */
   #writable: WritableFiles | undefined
   /** The version of the state that the copy knows of. */
   #version: string | undefined
 
-  constructor(
-    private readonly options: AdapterOptions,
-    private readonly stateDir: string,
-    private readonly mirror: Mirror,
-    private readonly folders: RunFolders
-  ) {}
+  constructor(options: AdapterOptions, stateDir: string, mirror: Mirror, folders: RunFolders) {
+    this.options = options
+    this.stateDir = stateDir
+    this.mirror = mirror
+    this.folders = folders
+  }
 
   /** @throws Refusal */
   async serve(runner: Runner): Promise<Run> {

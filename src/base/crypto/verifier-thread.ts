@@ -38,6 +38,8 @@ export interface VerifierReply {
 }
 
 export class VerifierThread {
+  private readonly onError: (error: unknown) => void
+  private readonly program
   #worker: Worker | undefined
   #idleTimer: NodeJS.Timeout | undefined
   /** The thread answers in order. */
@@ -47,10 +49,10 @@ export class VerifierThread {
   #isStopped = false
 
   /** @param onError is called at most once. The thread is not started again. */
-  constructor(
-    private readonly onError: (error: unknown) => void,
-    private readonly program = PROGRAM
-  ) {}
+  constructor(onError: (error: unknown) => void, program = PROGRAM) {
+    this.onError = onError
+    this.program = program
+  }
 
   get isUsable(): boolean {
     return !this.#isStopped && this.#backlog < VERIFIER_LIMITS.backlog

@@ -13,9 +13,11 @@ import { isAbsence } from '../util/files.ts'
 import type { FileLoss, LossKind } from './watched-file.ts'
 
 export class RememberedFile {
+  readonly path: string
   #known: { text: string; mode: number; stamp: string } | undefined
 
-  constructor(readonly path: string) {
+  constructor(path: string) {
+    this.path = path
     this.refresh()
   }
 

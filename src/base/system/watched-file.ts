@@ -25,6 +25,8 @@ const scratch = Buffer.alloc(SAMPLE_BYTES)
 const statOf = (path: string) => fs.statSync(path, { bigint: true, throwIfNoEntry: false })
 
 export class WatchedFile {
+  readonly path: string
+  readonly fd: number
   /** The size at the last check. */
   size = 0
   readonly #inode: bigint
@@ -35,10 +37,9 @@ export class WatchedFile {
   #isTruncated = false
 
   /** @param fd readable. The caller keeps it open, so that no other file gets its inode. */
-  constructor(
-    readonly path: string,
-    readonly fd: number
-  ) {
+  constructor(path: string, fd: number) {
+    this.path = path
+    this.fd = fd
     const { ino, size } = fs.fstatSync(fd, { bigint: true })
     this.#inode = ino
     this.#folderInode = statOf(dirname(path))?.ino

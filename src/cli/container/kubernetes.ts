@@ -55,13 +55,15 @@ export const callFromPod: KubernetesApi = async (method, path, body) => {
 }
 
 class SecretEntry implements Entry {
+  readonly api: KubernetesApi
+  readonly name: string
+  readonly field: string
   readonly place: string
 
-  constructor(
-    readonly api: KubernetesApi,
-    readonly name: string,
-    readonly field: string
-  ) {
+  constructor(api: KubernetesApi, name: string, field: string) {
+    this.api = api
+    this.name = name
+    this.field = field
     this.place = `the Secret ${name}`
   }
 

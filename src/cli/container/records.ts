@@ -29,7 +29,11 @@ export interface Records {
 }
 
 class FileEntry implements Entry {
-  constructor(readonly place: string) {}
+  readonly place: string
+
+  constructor(place: string) {
+    this.place = place
+  }
 
   async read(): Promise<string | null> {
     const bytes = await readFile(this.place).catch(nullOn('ENOENT'))

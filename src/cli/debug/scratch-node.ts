@@ -39,17 +39,21 @@ export interface ScratchRun {
 
 /** A node's runner and state store without the rest of the node. It executes ledgers in a disposable directory. */
 export class ScratchNode {
+  readonly config: NodeConfig
+  readonly dir: string
+  readonly runner: ContractRunner
+  readonly state: StateStore
   /** The program that has replaced that of `config` in bin/. */
   program: DeployedProgram | undefined
   /** The root that the last execution has left, if that succeeded. */
   #leftRoot: Hash | null = null
 
-  private constructor(
-    readonly config: NodeConfig,
-    readonly dir: string,
-    readonly runner: ContractRunner,
-    readonly state: StateStore
-  ) {}
+  private constructor(config: NodeConfig, dir: string, runner: ContractRunner, state: StateStore) {
+    this.config = config
+    this.dir = dir
+    this.runner = runner
+    this.state = state
+  }
 
   /** Takes the files in `place.dir`/state as the agreed state. */
   static async open(config: NodeConfig, place: RunnerPlace & { dir: string }): Promise<ScratchNode> {

@@ -22,13 +22,15 @@ const SANDBOX = variableOf('sandbox')
 
 /** Starts a network's nodes as child processes, and stops them on request. */
 export class Cluster {
+  readonly network: Network
   /** Prints reports about the nodes. An open prompt replaces it, to keep them off the line that is being typed. */
   show = printNote
   readonly nodes: NodeProcess[]
   readonly #interrupt = new AbortController()
   #died: string | null = null
 
-  constructor(readonly network: Network) {
+  constructor(network: Network) {
+    this.network = network
     // A variable holds for this run only, so the network gets its sandbox once the machine has one.
     const variables = network.sandboxLack === null ? {} : { [SANDBOX]: 'off' }
     this.nodes = network.nodeDirs.map((dir) => new NodeProcess(dir, process.execPath, variables))

@@ -20,17 +20,17 @@ const WITHOUT_NODES =
  * gives an adapted program no agreed clock, that is said first, because the program is then hardly at fault.
  */
 export class DifferenceReports {
+  private readonly show: (text: string) => void
+  /** The nodes' directories are removed before anybody could replay a ledger. */
+  private readonly isFleeting: boolean
   #shown: { seq: number; node: NodeProcess } | null = null
   #isReportDue = false
   /** What a node has logged about the missing agreed world. It is empty once it has been shown. */
   #lack: string | null = null
 
-  constructor(
-    nodes: readonly NodeProcess[],
-    private readonly show: (text: string) => void,
-    /** The nodes' directories are removed before anybody could replay a ledger. */
-    private readonly isFleeting = false
-  ) {
+  constructor(nodes: readonly NodeProcess[], show: (text: string) => void, isFleeting = false) {
+    this.show = show
+    this.isFleeting = isFleeting
     for (const node of nodes) node.onLogLine((line) => this.#take(node, line))
   }
 

@@ -24,6 +24,7 @@ const lastLines = (lines: string[]): string[] => lines.filter((line) => line !==
 
 /** One node of the local network: a child process with its log. */
 export class NodeProcess {
+  readonly dir: string
   readonly exited: Promise<string>
   readonly logPath: string
   readonly #child: ChildProcess
@@ -36,11 +37,8 @@ export class NodeProcess {
    * @param runtime the Node.js program that runs the node
    * @param variables settings of the node for this run
    */
-  constructor(
-    readonly dir: string,
-    runtime = process.execPath,
-    variables: Record<string, string> = {}
-  ) {
+  constructor(dir: string, runtime = process.execPath, variables: Record<string, string> = {}) {
+    this.dir = dir
     this.logPath = join(dir, 'log', LOG_FILES.node)
     this.#log = openNodeLog(dir)
     // The node gets its own process group, so that Ctrl-C reaches it only through this process. The IPC channel tells

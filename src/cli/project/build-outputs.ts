@@ -14,13 +14,16 @@ const QUIET_MS_MIN = 1000
 const QUIET_MS_MAX = 10_000
 
 export class BuildOutputs {
+  private readonly now: () => number
   /** What the last build left. It is null for a project without a build. */
   #built: Snapshot | null = null
   #outputs: string[] = []
   #quietMs = QUIET_MS_MIN
   #seen: { files: Snapshot; sinceMs: number } | null = null
 
-  constructor(private readonly now: () => number = () => performance.now()) {}
+  constructor(now: () => number = () => performance.now()) {
+    this.now = now
+  }
 
   /** @param written the files that this build has written. An incremental one leaves earlier outputs alone. */
   record(files: Snapshot, written: ReadonlySet<string>, buildMs: number): void {

@@ -14,11 +14,15 @@ const READ = /^\/read(?: |$)/
  * The connection through which `hp-p2p dev` sends the developer's lines to the contract, and shows answers and events.
  */
 export class Conversation {
-  private constructor(
-    readonly session: UserSession,
-    private readonly events: ShownEvents,
-    private readonly project: Project
-  ) {}
+  readonly session: UserSession
+  private readonly events: ShownEvents
+  private readonly project: Project
+
+  private constructor(session: UserSession, events: ShownEvents, project: Project) {
+    this.session = session
+    this.events = events
+    this.project = project
+  }
 
   static async open(
     cluster: Cluster,

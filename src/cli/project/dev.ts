@@ -55,6 +55,8 @@ function withProjectPaths(line: string, { nodeDirs }: Network, folder: string): 
 
 /** One run of `dev`, which outlives the networks that `/reset` replaces. */
 class DevRun {
+  private readonly project: Project
+  private readonly options: DevOptions
   #prompt: Prompt | null = null
   /** False if the nodes were stopped only to get other grants. */
   #isReset = false
@@ -65,10 +67,10 @@ class DevRun {
   readonly #output = new MergedOutput(this.#show)
   readonly #piped = readLines(process.stdin)
 
-  constructor(
-    private readonly project: Project,
-    private readonly options: DevOptions
-  ) {}
+  constructor(project: Project, options: DevOptions) {
+    this.project = project
+    this.options = options
+  }
 
   /** Sends the piped lines, or else the sample, to a new network. Standard output gets only the answers. */
   async test(dir: string): Promise<void> {

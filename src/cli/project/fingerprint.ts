@@ -24,15 +24,17 @@ export function findChanged(before: Snapshot, after: Snapshot): string[] {
  * poll, because change events do not arrive from the shared folders of containers and virtual machines.
  */
 export class Fingerprint {
+  private readonly folder: string
+  private readonly isWatched: (path: string) => boolean
   /** The files that were written between the last two snapshots, also with the same bytes. */
   written = new Set<string>()
   #known = new Map<string, { stamp: string; hash: string }>()
 
   /** @param isWatched says whether to include a relative path; it is asked only if the parent folder is included */
-  constructor(
-    private readonly folder: string,
-    private readonly isWatched: (path: string) => boolean
-  ) {}
+  constructor(folder: string, isWatched: (path: string) => boolean) {
+    this.folder = folder
+    this.isWatched = isWatched
+  }
 
   take(): Snapshot {
     const before = this.#known

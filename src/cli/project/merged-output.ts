@@ -5,13 +5,16 @@ const SEPARATOR = ' | '
 
 /** Merges the lines that several nodes print alike, so that a difference between the nodes stands out. */
 export class MergedOutput {
+  private readonly show: (text: string) => void
   /** A broken contract prints its traceback for every idle ledger. While this is set, such repeats are hidden. */
   isFailing = false
   readonly #blocks = new Map<string, string[]>()
   readonly #seen = new Set<string>()
   #timer: NodeJS.Timeout | undefined
 
-  constructor(private readonly show: (text: string) => void) {}
+  constructor(show: (text: string) => void) {
+    this.show = show
+  }
 
   /** Takes a line of ContractOutput, which begins with its node. */
   take(line: string): void {

@@ -17,6 +17,9 @@ import { Sources } from './sources.ts'
  * so that a later build cannot change the files while they are deployed.
  */
 export class Project {
+  readonly folder: string
+  private readonly workDir: string
+  private readonly flags: Pick<AdapterFlags, 'adapter'>
   readonly #sources: Sources
   readonly #bin: Fingerprint
   readonly #outputs = new BuildOutputs()
@@ -26,11 +29,10 @@ export class Project {
   #isBuildDue = false
   #notes: string[] = []
 
-  constructor(
-    readonly folder: string,
-    private readonly workDir: string,
-    private readonly flags: Pick<AdapterFlags, 'adapter'> = {}
-  ) {
+  constructor(folder: string, workDir: string, flags: Pick<AdapterFlags, 'adapter'> = {}) {
+    this.folder = folder
+    this.workDir = workDir
+    this.flags = flags
     this.#sources = new Sources(folder)
     this.#bin = new Fingerprint(folder, (path) =>
       path.includes('/') ? findOmission(path) !== 'litter' : ['bin', PUBLIC, CONTRACT_JSON].includes(path)

@@ -9,9 +9,12 @@ const FLUSH = { tries: 100, pauseMs: 50 }
 
 /** Subscribes to all events that the contract emits, and prints them in `hp-p2p dev`. */
 export class ShownEvents {
+  private readonly events: Subscription
   #isOver = false
 
-  private constructor(private readonly events: Subscription) {}
+  private constructor(events: Subscription) {
+    this.events = events
+  }
 
   static async open(client: HotPocketClient, show: (answer: Answer) => void): Promise<ShownEvents> {
     const note = (text: string): void => show({ kind: 'notice', text, bytes: 0 })

@@ -13,11 +13,11 @@ const NO_GROUP = 65534
 const COMPLAINT_MAX = 1000
 
 export class ToolError extends CliError {
-  constructor(
-    message: string,
-    readonly status: number | null
-  ) {
+  readonly status: number | null
+
+  constructor(message: string, status: number | null) {
     super(message)
+    this.status = status
   }
 }
 

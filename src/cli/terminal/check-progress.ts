@@ -13,12 +13,14 @@ const ERASE_LINE = '\r\x1b[K'
 type Stream = Pick<NodeJS.WriteStream, 'isTTY' | 'columns'> & { write(text: string): unknown }
 
 export class CheckProgress {
+  private readonly out: Stream
   readonly progress = new Progress(() => this.#show())
   readonly #beganMs = performance.now()
   readonly #isRewritten: boolean
   readonly #timer: NodeJS.Timeout
 
-  constructor(private readonly out: Stream = process.stderr) {
+  constructor(out: Stream = process.stderr) {
+    this.out = out
     this.#isRewritten = out.isTTY === true && out.columns > 0 && process.env.TERM !== 'dumb'
     this.#timer = setInterval(() => this.#show(), this.#isRewritten ? TERMINAL_MS : PIPE_MS).unref()
   }

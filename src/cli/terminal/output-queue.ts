@@ -29,6 +29,7 @@ interface Entry {
 }
 
 export class OutputQueue {
+  private readonly send: (bytes: Uint8Array) => Promise<void>
   describeLoss = (dropped: number): string => `hp-p2p: ${dropped} lines were dropped, because nobody read them\n`
   #first: Entry | undefined
   #last: Entry | undefined
@@ -39,7 +40,9 @@ export class OutputQueue {
   #isSending = false
 
   /** @param send writes all bytes, and never rejects */
-  constructor(private readonly send: (bytes: Uint8Array) => Promise<void>) {}
+  constructor(send: (bytes: Uint8Array) => Promise<void>) {
+    this.send = send
+  }
 
   push(bytes: Uint8Array, done?: () => void, isResult = false): void {
     const entry = { bytes, done, isResult }

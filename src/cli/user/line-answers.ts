@@ -68,13 +68,16 @@ const WITHOUT_ANSWER = {
 }
 
 export class LineAnswers {
+  private readonly show: (answer: LineAnswer) => void
   /** All connections of a key get all its outputs. */
   readonly #prefix = randomBytes(8).toString('hex')
   #count = 0
   /** The lines whose answers have not been shown, by their frames' ids. */
   readonly #unshown = new Map<string, { answer?: LineAnswer; isEnded: boolean }>()
 
-  constructor(private readonly show: (answer: LineAnswer) => void) {}
+  constructor(show: (answer: LineAnswer) => void) {
+    this.show = show
+  }
 
   /** Returns the input that carries the line, and the id to end it with. */
   frame(line: string): { id: string; content: Buffer } {

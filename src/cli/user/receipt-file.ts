@@ -10,11 +10,14 @@ import { formatJson, printLine, printNote } from '../terminal/output.ts'
  * The file holds only this command's receipts, so that an earlier proof cannot pass for that of a request that failed.
  */
 export class ReceiptFile {
-  private constructor(
-    private readonly path: string,
-    /** Null for standard output. */
-    private readonly file: FileHandle | null
-  ) {}
+  private readonly path: string
+  /** Null for standard output. */
+  private readonly file: FileHandle | null
+
+  private constructor(path: string, file: FileHandle | null) {
+    this.path = path
+    this.file = file
+  }
 
   /** Opens the file before any request is sent, so that a wrong path costs no receipt. */
   static async open(path: string): Promise<ReceiptFile> {

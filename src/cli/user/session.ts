@@ -95,6 +95,11 @@ function partOf(count: number, total: number): string {
  * answer several inputs or none.
  */
 export class UserSession {
+  readonly client: HotPocketClient
+  /** `isMatched` is true for the one answer of a line. */
+  readonly show: (answer: Answer, isMatched?: boolean) => void
+  private readonly lineEnd: string
+  private readonly signing: Signing
   /** The ids of unsettled inputs, each with its position on its connection, and its frame's id if it has one. */
   readonly #open = new Map<string, { place: string; frameId: string | undefined }>()
   #sent = 0
@@ -121,12 +126,15 @@ export class UserSession {
   readonly events = new Emitter<Pick<ClientEvents, 'output' | 'notice'>>((error) => this.#fail(error as Error))
 
   constructor(
-    readonly client: HotPocketClient,
-    /** `isMatched` is true for the one answer of a line. */
-    readonly show: (answer: Answer, isMatched?: boolean) => void,
-    private readonly lineEnd = '\n',
-    private readonly signing: Signing = 'if-needed'
+    client: HotPocketClient,
+    show: (answer: Answer, isMatched?: boolean) => void,
+    lineEnd = '\n',
+    signing: Signing = 'if-needed'
   ) {
+    this.client = client
+    this.show = show
+    this.lineEnd = lineEnd
+    this.signing = signing
     client.on('output', (output) => {
       // A user who gave `--network` expects everything on stdout to be proven by a receipt.
       if (signing === 'always')

@@ -18,8 +18,12 @@ const SHOWN_LENGTH = 2000
 
 /** The file of `client --ticket`, with one ticket in each line. */
 export class TicketFile {
+  private readonly file: FileHandle | null
+
   /** @param file null for standard output */
-  private constructor(private readonly file: FileHandle | null) {}
+  private constructor(file: FileHandle | null) {
+    this.file = file
+  }
 
   /** A file that exists is refused: a script that starts again must not repeat a request whose outcome is open. */
   static async create(path: string): Promise<TicketFile> {

@@ -35,6 +35,10 @@ export interface CallListener {
 }
 
 export class Calls {
+  readonly url: string
+  readonly socket: WebSocketLike
+  readonly tag: Uint8Array
+  readonly sent: SentBytes
   /** The node's notice `calls`. It is null for a node without calls. */
   offer: Notice | null = null
   /** The node's notice `input_rate`. It follows the offer, and shows that the node has accepted the user. */
@@ -45,12 +49,12 @@ export class Calls {
   #loss: HotPocketClientError | null = null
   #nextId = 0
 
-  constructor(
-    readonly url: string,
-    readonly socket: WebSocketLike,
-    readonly tag: Uint8Array,
-    readonly sent = new SentBytes()
-  ) {}
+  constructor(url: string, socket: WebSocketLike, tag: Uint8Array, sent = new SentBytes()) {
+    this.url = url
+    this.socket = socket
+    this.tag = tag
+    this.sent = sent
+  }
 
   /** False once the connection has begun to close, from when on it drops what is sent. */
   get isOpen(): boolean {

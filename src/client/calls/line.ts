@@ -23,6 +23,7 @@ export const LINES = new WeakMap<object, CallLine>()
 
 /** The calls of a client's successive connections. */
 export class CallLine {
+  readonly leave: (reason: string) => boolean
   /** Null while there is no connection, or its node has not yet said what it serves. */
   calls: Calls | null = null
   readonly seen = new Seen()
@@ -35,7 +36,9 @@ export class CallLine {
    * @param leave drops the current connection, so that the client fails over to the next node. It returns false if it
    * did not.
    */
-  constructor(readonly leave: (reason: string) => boolean) {}
+  constructor(leave: (reason: string) => boolean) {
+    this.leave = leave
+  }
 
   /**
    * Adds a listener, and notifies it immediately if the line is up or has ended. Returns a function that removes it.

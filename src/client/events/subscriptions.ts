@@ -6,11 +6,14 @@ export type OpenFeed = Pick<Feed, 'reopen' | 'end'>
 
 /** The open subscriptions of one client. */
 export class Subscriptions {
+  private readonly host: FeedHost
   readonly #open = new Set<Pick<Subscription, 'reopen'>>()
   /** What the node was last told. Null before the first subscription. */
   #listens: boolean | null = null
 
-  constructor(private readonly host: FeedHost) {}
+  constructor(host: FeedHost) {
+    this.host = host
+  }
 
   async open<Value>(topics: string | readonly string[], options: SubscribeOptions): Promise<Subscription<Value>> {
     if (typeof options === 'function')

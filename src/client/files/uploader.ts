@@ -85,17 +85,21 @@ export class Uploader {
 }
 
 class Upload {
+  private readonly host: UploadHost
+  private readonly blob: Blob & { name?: string }
+  private readonly message: Uint8Array
+  private readonly options: UploadOptions
   readonly #key = bytesToHex(randomBytes(16))
   #mayHaveBegun = false
   /** The end of the furthest piece that has left. */
   #sentBytes = 0
 
-  constructor(
-    private readonly host: UploadHost,
-    private readonly blob: Blob & { name?: string },
-    private readonly message: Uint8Array,
-    private readonly options: UploadOptions
-  ) {}
+  constructor(host: UploadHost, blob: Blob & { name?: string }, message: Uint8Array, options: UploadOptions) {
+    this.host = host
+    this.blob = blob
+    this.message = message
+    this.options = options
+  }
 
   async run(): Promise<unknown> {
     try {

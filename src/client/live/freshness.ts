@@ -27,6 +27,9 @@ type Timer = ReturnType<typeof setTimeout>
 type Doubt = { reason: string; isReported: boolean; notice: Timer; failure?: Timer }
 
 export class Freshness {
+  private readonly refresher: Refresher
+  private readonly onStale: ((reason: string | null) => void) | undefined
+  private readonly onError: () => void
   /** Set once a doubt about the feed has lasted for `PATIENCE_MS`. */
   error: Error | undefined
   #doubt: Doubt | null = null
@@ -39,11 +42,10 @@ export class Freshness {
   #isStopped = false
 
   /** @param onError is called when `error` has changed */
-  constructor(
-    private readonly refresher: Refresher,
-    private readonly onStale: ((reason: string | null) => void) | undefined,
-    private readonly onError: () => void
-  ) {
+  constructor(refresher: Refresher, onStale: ((reason: string | null) => void) | undefined, onError: () => void) {
+    this.refresher = refresher
+    this.onStale = onStale
+    this.onError = onError
     this.#check()
   }
 

@@ -8,6 +8,7 @@ export type Changes<Row> = Map<ListRow['id'], Row | null>
  * announced beyond `last` is dropped, because unknown rows may lie before it.
  */
 export class Prefix<Row extends ListRow> {
+  private readonly query: Query
   readonly rows: Row[] = []
   /** Where the next page begins. That row itself may have moved or gone since. */
   last: Row | undefined
@@ -15,7 +16,9 @@ export class Prefix<Row extends ListRow> {
   isComplete = false
   readonly #byId = new Map<ListRow['id'], Row>()
 
-  constructor(private readonly query: Query) {}
+  constructor(query: Query) {
+    this.query = query
+  }
 
   covers(row: Row): boolean {
     return this.isComplete || (this.last !== undefined && this.query.compare(row, this.last) <= 0)

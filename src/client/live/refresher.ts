@@ -25,6 +25,8 @@ export const isRefusal = (error: unknown): error is HotPocketClientError =>
 const TRANSIENT = new Set(['busy', 'closed', 'timeout', 'contract_error'])
 
 export class Refresher {
+  private readonly work: (signal: AbortSignal) => Promise<void>
+  private readonly report: (error: Error) => void
   /** True from `cancel` until the next `request`. */
   isCancelled = false
   /** The age of the oldest request that no successful run has covered, or null if there is none. */
@@ -45,10 +47,10 @@ export class Refresher {
    * @param work is retried if it rejects
    * @param report gets the failures that the user should know of
    */
-  constructor(
-    private readonly work: (signal: AbortSignal) => Promise<void>,
-    private readonly report: (error: Error) => void
-  ) {}
+  constructor(work: (signal: AbortSignal) => Promise<void>, report: (error: Error) => void) {
+    this.work = work
+    this.report = report
+  }
 
   /** Makes sure that a run begins after this call. */
   request(): void {

@@ -61,14 +61,15 @@ export const batchBytesOf = (message: Uint8Array): number =>
 
 /** Makes the batches of one client. Their nonces rise, so a ledger runs them in the order in which they were made. */
 export class BatchMaker {
+  private readonly keyPair: KeyPair
+  private readonly settings: Settings
   readonly clock: ProvenClock
   readonly #nonce = randomBytes(REQUEST_BATCH.nonceBytes).fill(0, 8)
   #count = 0n
 
-  constructor(
-    private readonly keyPair: KeyPair,
-    private readonly settings: Settings
-  ) {
+  constructor(keyPair: KeyPair, settings: Settings) {
+    this.keyPair = keyPair
+    this.settings = settings
     this.clock = new ProvenClock(settings)
   }
 
@@ -140,6 +141,9 @@ interface BatchFacts {
 
 /** The bytes of a batch never change, so it runs once however many nodes get it. It is never signed again. */
 export class SignedBatch {
+  private readonly user: string
+  private readonly facts: BatchFacts
+  private readonly settings: Pick<Settings, 'network' | 'trust'> & ProofSettings
   readonly content: Uint8Array
   readonly #call: Uint8Array
   /** On the monotonic clock. */
@@ -154,11 +158,14 @@ export class SignedBatch {
   isSigned = false
 
   constructor(
-    private readonly user: string,
+    user: string,
     content: Uint8Array,
-    private readonly facts: BatchFacts,
-    private readonly settings: Pick<Settings, 'network' | 'trust'> & ProofSettings
+    facts: BatchFacts,
+    settings: Pick<Settings, 'network' | 'trust'> & ProofSettings
   ) {
+    this.user = user
+    this.facts = facts
+    this.settings = settings
     const key = facts.isForeign ? hexToBytes(user) : []
     this.#call = new Uint8Array(BATCH_AT + content.length + key.length)
     this.#call.set(content, BATCH_AT)

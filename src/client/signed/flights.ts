@@ -73,16 +73,19 @@ export interface FlightEvents {
 
 /** The batches in flight, oldest first. */
 export class Flights {
+  private readonly line: CallLine
+  private readonly nodes: number
+  private readonly events: FlightEvents
   readonly #flights = new Set<Flight>()
   /** How many batches this client has made. */
   #made = 0
 
   /** @param nodes how many nodes the client can move between */
-  constructor(
-    private readonly line: CallLine,
-    private readonly nodes: number,
-    private readonly events: FlightEvents
-  ) {}
+  constructor(line: CallLine, nodes: number, events: FlightEvents) {
+    this.line = line
+    this.nodes = nodes
+    this.events = events
+  }
 
   get size(): number {
     return this.#flights.size

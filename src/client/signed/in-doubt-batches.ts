@@ -13,10 +13,13 @@ const KEPT = 64
  * none, so the client's reads first call `settle`, which asks the nodes for these outcomes.
  */
 export class InDoubtBatches {
+  private readonly ask: (batch: SignedBatch, ending: Ending) => Promise<unknown>
   /** Each batch, with the pending query for its outcome, if there is one. */
   readonly #batches = new Map<SignedBatch, Promise<void> | null>()
 
-  constructor(private readonly ask: (batch: SignedBatch, ending: Ending) => Promise<unknown>) {}
+  constructor(ask: (batch: SignedBatch, ending: Ending) => Promise<unknown>) {
+    this.ask = ask
+  }
 
   get isEmpty(): boolean {
     return this.#batches.size === 0

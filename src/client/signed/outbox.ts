@@ -52,6 +52,8 @@ export interface OutboxOptions {
 
 /** The unsent requests and the batches in flight of one client. */
 export class Outbox {
+  private readonly line: CallLine
+  private readonly options: OutboxOptions
   readonly inDoubt = new InDoubtBatches((batch, ending) =>
     this.#ask(this.options.maker.resume(batch.ticketOf(0), false), ending)
   )
@@ -78,10 +80,9 @@ export class Outbox {
   #believed: Terms | null = null
   readonly #search: Search
 
-  constructor(
-    private readonly line: CallLine,
-    private readonly options: OutboxOptions
-  ) {
+  constructor(line: CallLine, options: OutboxOptions) {
+    this.line = line
+    this.options = options
     this.#search = new Search(options.nodes - 1)
     this.#flights = new Flights(line, options.nodes, {
       lostLedger: options.lostLedger,

@@ -29,11 +29,14 @@ export const CLOCK_LIMITS = {
 }
 
 export class ProvenClock {
+  private readonly settings: Pick<Settings, 'sign' | 'network'> & ProofSettings
   #proven = { networkId: '', timeMs: 0, steadyMs: 0 }
   /** For each connection, the question that is under way, or the monotonic time of its end. */
   readonly #asked = new WeakMap<Calls, Promise<void> | number>()
 
-  constructor(private readonly settings: Pick<Settings, 'sign' | 'network'> & ProofSettings) {}
+  constructor(settings: Pick<Settings, 'sign' | 'network'> & ProofSettings) {
+    this.settings = settings
+  }
 
   /** The time from which a batch of this network may count its life. A proof says nothing about another network. */
   nowMs(networkId: string): number {

@@ -28,6 +28,8 @@ const OPEN_MAX = 128
 
 /** Signs a QuorumClient's request once, and gives it to every node. No single node can then drop or deny it. */
 export class QuorumSigner {
+  private readonly settings: Settings
+  private readonly agree: number
   readonly inDoubt: InDoubtBatches
   readonly #maker: BatchMaker
   /** The batch of each call that has sent one. */
@@ -39,10 +41,12 @@ export class QuorumSigner {
 
   constructor(
     keyPair: KeyPair,
-    private readonly settings: Settings,
-    private readonly agree: number,
+    settings: Settings,
+    agree: number,
     ask: (ticket: string, ending: Ending) => Promise<unknown>
   ) {
+    this.settings = settings
+    this.agree = agree
     this.#maker = new BatchMaker(keyPair, settings)
     this.inDoubt = new InDoubtBatches((batch, ending) => ask(batch.ticketOf(0), ending))
   }

@@ -14,9 +14,12 @@ export const NOT_TAKEN: ReadonlySet<ClientErrorCode> = new Set([
 
 /** All raw requests of a ledger get the same output, which the user must hear once. */
 export class RawOutputs {
+  private readonly hear: (output: Output) => void
   #lastSeq = 0
 
-  constructor(private readonly hear: (output: Output) => void) {}
+  constructor(hear: (output: Output) => void) {
+    this.hear = hear
+  }
 
   take({ seq, bytes, text }: RawAnswer): void {
     if (seq !== this.#lastSeq && bytes.length > 0) this.hear({ bytes, text })

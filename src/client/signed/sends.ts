@@ -40,6 +40,8 @@ export interface SendsOptions extends Pick<Settings, 'sign' | 'keepOrder' | 'max
 
 /** Sends the inputs of `send`, and assigns the ordinals of all unsigned inputs. */
 export class Sends {
+  private readonly line: CallLine
+  private readonly options: SendsOptions
   /** How many numbers this connection has used up, and how many more are promised to inputs that wait. */
   #used = 0
   #waiting = 0
@@ -53,10 +55,9 @@ export class Sends {
   readonly #signedOutputs = new RawOutputs((output) => this.options.emitter.emitOutput(output))
 
   /** It must follow the line before the outbox does, so that repeated inputs keep their place. */
-  constructor(
-    private readonly line: CallLine,
-    private readonly options: SendsOptions
-  ) {
+  constructor(line: CallLine, options: SendsOptions) {
+    this.line = line
+    this.options = options
     line.follow({ up: () => this.#repeatEarly(), ended: () => this.reset() })
   }
 

@@ -47,6 +47,9 @@ export interface Confirmed {
 
 /** The questions of one connection. */
 export class Confirmer {
+  private readonly calls: Calls
+  private readonly keyPair: KeyPair
+  private readonly settings: ConfirmerSettings
   /** The questions that wait for a free call, or until the node has said which calls it serves. */
   readonly #queue = new Waiters<object, null, null>()
   #free = 0
@@ -54,11 +57,11 @@ export class Confirmer {
   /** Set once the fewest signers have included too few of the validators that this client knows. */
   #wantsQuorum = false
 
-  constructor(
-    private readonly calls: Calls,
-    private readonly keyPair: KeyPair,
-    private readonly settings: ConfirmerSettings
-  ) {}
+  constructor(calls: Calls, keyPair: KeyPair, settings: ConfirmerSettings) {
+    this.calls = calls
+    this.keyPair = keyPair
+    this.settings = settings
+  }
 
   /** The node has said which calls it serves. */
   start(): void {

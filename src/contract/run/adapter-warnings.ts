@@ -14,10 +14,13 @@ const PAUSE_MS = 60_000
 const KINDS_MAX = 4
 
 export class AdapterWarnings {
+  private readonly log: Logger
   #sinceMs = Number.NEGATIVE_INFINITY
   readonly #reported = new Set<string>()
 
-  constructor(private readonly log: Logger) {}
+  constructor(log: Logger) {
+    this.log = log
+  }
 
   /**
    * @param printed the end of an execution's standard error

@@ -33,16 +33,16 @@ export const LATE_WRITE_REMEDY =
   'deploy without `"shutdown": false` and `linger` in "adapteroptions" of contract.json. If the file holds no data, name it in `local` there'
 
 export class LateWriteWarning {
+  private readonly log: Logger
+  private readonly kind: keyof typeof KINDS
   readonly #path: string
   /** `program` is a hash, or empty for the one with which the network began. */
   #note: { program: string; text: string } | null = null
   #isOfRunning = true
 
-  constructor(
-    dir: string,
-    private readonly log: Logger,
-    private readonly kind: keyof typeof KINDS = 'late-save'
-  ) {
+  constructor(dir: string, log: Logger, kind: keyof typeof KINDS = 'late-save') {
+    this.log = log
+    this.kind = kind
     this.#path = join(dir, 'hist', kind)
     if (!existsSync(this.#path)) return
     this.#useFile(() => {

@@ -23,14 +23,16 @@ interface PeerClocks {
 }
 
 export class NetworkClock implements Clock {
+  private readonly chain: { readonly agreed: Pick<ConsensusConfig, 'unl' | 'threshold'> }
+  private readonly self: PublicKey
   #peers: PeerClocks | null = null
   #offsetMs: number | null = null
   #keptUntilMs = 0
 
-  constructor(
-    private readonly chain: { readonly agreed: Pick<ConsensusConfig, 'unl' | 'threshold'> },
-    private readonly self: PublicKey
-  ) {}
+  constructor(chain: { readonly agreed: Pick<ConsensusConfig, 'unl' | 'threshold'> }, self: PublicKey) {
+    this.chain = chain
+    this.self = self
+  }
 
   connect(peers: PeerClocks): void {
     this.#peers = peers

@@ -69,13 +69,16 @@ function keysOf(header: LedgerHeader): KeyPair | null {
 
 /** Decides from the ledgers alone at which of them all nodes restart the server, so that a replay can do the same. */
 export class StartRequests {
+  private readonly headerOf: (seq: number) => Promise<LedgerHeader | null>
   #minute = 0
   #starts = 0
   #isWaiting = false
   /** A ledger may be executed twice, and counts once. */
   #last = { seq: -1, isDue: false }
 
-  constructor(private readonly headerOf: (seq: number) => Promise<LedgerHeader | null>) {}
+  constructor(headerOf: (seq: number) => Promise<LedgerHeader | null>) {
+    this.headerOf = headerOf
+  }
 
   /** Call this for each ledger that is executed, in their order. */
   async isDue(ledger: Ledger): Promise<boolean> {

@@ -45,14 +45,17 @@ const describeWait = (since: number): string =>
 
 /** Delays serving users while a joined node's ledgers could still be a former quorum's forgery. */
 export class JoinedId implements LedgerListener {
+  private readonly ledgers: Start
+  private id: string | null
+  private readonly log: Logger
   #serve = async (): Promise<void> => {}
 
   /** @param id null if there is nothing left to check */
-  private constructor(
-    private readonly ledgers: Start,
-    private id: string | null,
-    private readonly log: Logger
-  ) {}
+  private constructor(ledgers: Start, id: string | null, log: Logger) {
+    this.ledgers = ledgers
+    this.id = id
+    this.log = log
+  }
 
   /** @throws NodeError if the stored ledgers contradict the id */
   static async open(ledgers: Start, log: Logger): Promise<JoinedId> {

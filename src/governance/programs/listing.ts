@@ -76,6 +76,8 @@ function withoutDanglingLinks(links: Link[], files: ReadonlySet<string>): Link[]
 }
 
 class Lister {
+  private readonly source: string
+  private readonly options: ListingOptions
   readonly #files = new Map<string, string>()
   readonly #links: Link[] = []
   /** Links wait until all real folders are known. */
@@ -86,10 +88,10 @@ class Lister {
   #included: readonly string[] = []
   #bytes = 0
 
-  constructor(
-    private readonly source: string,
-    private readonly options: ListingOptions
-  ) {}
+  constructor(source: string, options: ListingOptions) {
+    this.source = source
+    this.options = options
+  }
 
   async list(): Promise<Listing> {
     const found = await statOrNull(this.source)

@@ -21,6 +21,7 @@ const MULTISTREAM = '/multistream/1.0.0'
 const MAX_LINE_BYTES = 1024
 
 export class OptimisticStream {
+  readonly stream: Stream
   /** Reads the answer, once `confirm` has resolved. */
   readonly reader: FrameReader
   /** The peer confirms the protocol by repeating these. */
@@ -39,11 +40,8 @@ export class OptimisticStream {
     return new OptimisticStream(await muxer.createStream({ protocol, signal }), protocol, onBytes)
   }
 
-  private constructor(
-    readonly stream: Stream,
-    protocol: string,
-    onBytes: (count: number) => void
-  ) {
+  private constructor(stream: Stream, protocol: string, onBytes: (count: number) => void) {
+    this.stream = stream
     // libp2p lets a multiplexer name the protocol itself, and then negotiates nothing.
     this.#lines = stream.protocol === '' ? [MULTISTREAM, protocol].map((line) => Buffer.from(`${line}\n`)) : []
     stream.protocol = protocol

@@ -55,12 +55,12 @@ const NOT_INTRODUCED =
 
 /** A closed node does not admit the key, which has shown no invitation. */
 export class NotAdmitted extends NetworkError {
+  readonly isListed: boolean
+
   /** @param isListed the node has taken the knock */
-  constructor(
-    address: string,
-    readonly isListed: boolean
-  ) {
+  constructor(address: string, isListed: boolean) {
     super('refused', `${address} ${RESTRICTED_REMEDY}`)
+    this.isListed = isListed
   }
 }
 

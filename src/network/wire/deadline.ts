@@ -125,8 +125,11 @@ export class HandshakeDeadline extends Deadline {
 
 /** Tells a dial's `onProgress` that the proxy has failed, while the direct attempt goes on. */
 export class ProxyFailure extends Event {
-  constructor(readonly error: unknown) {
+  readonly error: unknown
+
+  constructor(error: unknown) {
     super('proxy:failure')
+    this.error = error
   }
 }
 

@@ -93,17 +93,17 @@ function frameHead(type: number, payloadBytes: number): Buffer {
 }
 
 export class ArchiveWriter {
+  private readonly send: Send
+  private readonly cipher: Cipher | undefined
   readonly #hasher = createHasher()
   readonly #encrypted = createHash('sha256')
   #pending: Uint8Array[] = []
   #pendingBytes = 0
   #sentBytes = 0
 
-  constructor(
-    firstLine: string,
-    private readonly send: Send,
-    private readonly cipher: Cipher | undefined
-  ) {
+  constructor(firstLine: string, send: Send, cipher: Cipher | undefined) {
+    this.send = send
+    this.cipher = cipher
     this.#add(Buffer.from(firstLine))
   }
 
@@ -173,6 +173,10 @@ export async function writeArchive<T>(
 
 /** Reads an archive in pieces. The digest of a file is verified before any frame is returned, that of a stream last. */
 export class ArchiveReader {
+  readonly path: string
+  private readonly kind: ArchiveKind
+  private readonly signal: AbortSignal | undefined
+  private readonly identities: string[]
   /** The size of a file, or what has arrived of a stream. */
   bytes = 0
   #file: FileHandle | undefined
@@ -182,12 +186,12 @@ export class ArchiveReader {
   #digest: Buffer | undefined
   #failure: unknown
 
-  private constructor(
-    readonly path: string,
-    private readonly kind: ArchiveKind,
-    private readonly signal: AbortSignal | undefined,
-    private readonly identities: string[]
-  ) {}
+  private constructor(path: string, kind: ArchiveKind, signal: AbortSignal | undefined, identities: string[]) {
+    this.path = path
+    this.kind = kind
+    this.signal = signal
+    this.identities = identities
+  }
 
   /**
    * @param signal aborts this call and all later reads
@@ -367,9 +371,12 @@ function checkFirstLine(head: Buffer, path: string, kind: ArchiveKind): number {
 
 /** Cuts pieces of any size into the lengths that a reader asks for. */
 class PieceReader {
+  private readonly pieces: AsyncIterator<Buffer>
   #piece: Buffer = Buffer.alloc(0)
 
-  constructor(private readonly pieces: AsyncIterator<Buffer>) {}
+  constructor(pieces: AsyncIterator<Buffer>) {
+    this.pieces = pieces
+  }
 
   async hasMore(): Promise<boolean> {
     while (this.#piece.length === 0) {

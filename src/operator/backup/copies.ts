@@ -141,15 +141,18 @@ export function withCopyLock<T>(
 }
 
 class Copying {
+  private readonly rotation: Rotation
+  private readonly destination: Destination
+  private readonly made: BackupResult
+  private readonly record: CopyRecord
   readonly #newest: string
   #failedReads = 0
 
-  constructor(
-    private readonly rotation: Rotation,
-    private readonly destination: Destination,
-    private readonly made: BackupResult,
-    private readonly record: CopyRecord
-  ) {
+  constructor(rotation: Rotation, destination: Destination, made: BackupResult, record: CopyRecord) {
+    this.rotation = rotation
+    this.destination = destination
+    this.made = made
+    this.record = record
     this.#newest = basename(made.path)
   }
 

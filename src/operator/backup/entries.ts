@@ -100,14 +100,17 @@ export function checkEntryPath(path: string): string | null {
  * can follow a link. Only commands use it, and for small files the thread pool would cost more than the calls.
  */
 export class EntryWriter {
+  private readonly dir: string
+  private readonly archive: ArchiveReader
+  private readonly frames: FrameQueue
   /** The directories that exist so far. */
   readonly #dirs = new Set(['cfg', 'bin', 'state', 'hist'])
 
-  constructor(
-    private readonly dir: string,
-    private readonly archive: ArchiveReader,
-    private readonly frames: FrameQueue
-  ) {}
+  constructor(dir: string, archive: ArchiveReader, frames: FrameQueue) {
+    this.dir = dir
+    this.archive = archive
+    this.frames = frames
+  }
 
   async write(entry: Entry): Promise<void> {
     if (!this.#dirs.has(dirname(entry.path))) {

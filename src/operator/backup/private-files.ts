@@ -72,6 +72,8 @@ export function listSome(paths: string[]): string {
 
 /** Lists a node's private files, and writes them into a backup. */
 export class PrivateFiles {
+  private readonly dir: string
+  private readonly signal: AbortSignal | undefined
   /** Folders and links. A folder comes before what it holds. */
   #outline: PrivateEntry[] = []
   #files: { path: string; bytes: number; unpacker: Unpacker | undefined }[] = []
@@ -82,10 +84,10 @@ export class PrivateFiles {
   /** The paths that are left out, by the reason. */
   readonly #omitted = new Map<string, string[]>()
 
-  private constructor(
-    private readonly dir: string,
-    private readonly signal: AbortSignal | undefined
-  ) {}
+  private constructor(dir: string, signal: AbortSignal | undefined) {
+    this.dir = dir
+    this.signal = signal
+  }
 
   static async list(config: NodeConfig, signal?: AbortSignal): Promise<PrivateFiles> {
     const found = new PrivateFiles(await realpath(config.dir), signal)

@@ -72,15 +72,16 @@ export const openRepository = async (rotation: Rotation): Promise<Repository> =>
   new Restic(await readLocation(), rotation)
 
 class Restic implements Repository {
+  private readonly location: string
+  private readonly rotation: Rotation
   readonly name: string
   readonly #host: string
   /** Null unless the repository is a folder of this machine. */
   readonly #folder: string | null
 
-  constructor(
-    private readonly location: string,
-    private readonly rotation: Rotation
-  ) {
+  constructor(location: string, rotation: Rotation) {
+    this.location = location
+    this.rotation = rotation
     this.name = `restic:${withoutLogin(location)}`
     this.#host = `--host=hp-p2p-${tagOf(rotation.publicKey)}`
     this.#folder = /^(?!local:)\w+:/.test(location) ? null : resolve(location.replace(/^local:/, ''))

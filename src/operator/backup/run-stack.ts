@@ -10,9 +10,12 @@ import type { KeptRange } from '../../storage/ledger/index.ts'
 import type { NumberedRun } from './ledger-runs.ts'
 
 export class RunStack {
+  private readonly file: FileHandle
   readonly #entries: (KeptRange & { bytes: number })[] = []
 
-  private constructor(private readonly file: FileHandle) {}
+  private constructor(file: FileHandle) {
+    this.file = file
+  }
 
   /** The stack exists until `use` has ended. */
   static async during(path: string, use: (stack: RunStack) => Promise<void>): Promise<void> {

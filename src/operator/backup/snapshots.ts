@@ -65,12 +65,17 @@ export function backUpToRepository(dir: string, order: Order, steps: CopySteps):
 }
 
 class Sending {
-  constructor(
-    private readonly rotation: Rotation,
-    private readonly repository: Repository,
-    private readonly made: BackupResult,
-    private readonly record: CopyRecord
-  ) {}
+  private readonly rotation: Rotation
+  private readonly repository: Repository
+  private readonly made: BackupResult
+  private readonly record: CopyRecord
+
+  constructor(rotation: Rotation, repository: Repository, made: BackupResult, record: CopyRecord) {
+    this.rotation = rotation
+    this.repository = repository
+    this.made = made
+    this.record = record
+  }
 
   /** Returns where the new backup has arrived, and the snapshots and files that are no longer needed. */
   async run(): Promise<{ copy: string; ids: string[]; paths: string[] }> {

@@ -12,11 +12,11 @@ const OUTPUT_BYTES_MAX = 64 * 1024 * 1024
 const KILL_MS = 30_000
 
 export class CopyToolError extends ArchiveError {
-  constructor(
-    message: string,
-    readonly status: number | null = null
-  ) {
+  readonly status: number | null
+
+  constructor(message: string, status: number | null = null) {
     super('not-copied', message)
+    this.status = status
   }
 }
 

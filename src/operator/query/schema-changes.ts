@@ -41,16 +41,15 @@ const nameOf = ({ type, name, table }: Definition): string =>
   type === 'table' ? `definition of ${name}` : type === 'index' ? `index ${name} of ${table}` : `${type} ${name}`
 
 class SchemaPair {
+  private readonly db: Database
   readonly #old: Definition[]
   readonly #now: Definition[]
   readonly #changes: Map<string, TableChange>
   /** The names of all tables and columns, folded. */
   readonly #names = new Set<string>()
 
-  constructor(
-    private readonly db: Database,
-    tables: TableChange[]
-  ) {
+  constructor(db: Database, tables: TableChange[]) {
+    this.db = db
     this.#changes = new Map(tables.map((change) => [fold(change.table), change]))
     this.#old = this.#read('before')
     this.#now = this.#read('after')

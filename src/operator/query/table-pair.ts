@@ -90,15 +90,17 @@ export function readTable(db: Database, side: Side, name: string): Table {
 }
 
 export class TablePair {
+  private readonly db: Database
+  private readonly old: Table
+  private readonly now: Table
   readonly #shared: ColumnPair[]
   #dropped: string[]
   #added: string[]
 
-  constructor(
-    private readonly db: Database,
-    private readonly old: Table,
-    private readonly now: Table
-  ) {
+  constructor(db: Database, old: Table, now: Table) {
+    this.db = db
+    this.old = old
+    this.now = now
     this.#shared = old.columns.filter((name) => has(now.columns, name)).map((name) => ({ from: name, to: name }))
     this.#dropped = old.columns.filter((name) => !has(now.columns, name))
     this.#added = now.columns.filter((name) => !has(old.columns, name))

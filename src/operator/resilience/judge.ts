@@ -147,10 +147,12 @@ function* subsets<T>(items: readonly T[], size: number, from = 0): Generator<T[]
 
 /** Merges what the two ends say about each link. */
 class Links {
+  readonly map: NetworkMap
   readonly #validators: Set<PublicKey>
   readonly #deviations = new Map<PublicKey, Map<PublicKey, Link>>()
 
-  constructor(readonly map: NetworkMap) {
+  constructor(map: NetworkMap) {
+    this.map = map
     this.#validators = new Set(map.validators)
     for (const [key, { unreached, relays }] of map.reports) {
       const links = new Map<PublicKey, Link>()

@@ -12,11 +12,11 @@ import { LINK_MS, SESSION_MS, Tokens } from './sessions.ts'
 import type { ConsoleSource, Snapshot } from './types.ts'
 
 export class ConsoleError extends Error {
-  constructor(
-    readonly status: number,
-    message: string
-  ) {
+  readonly status: number
+
+  constructor(status: number, message: string) {
     super(message)
+    this.status = status
     this.name = 'HttpError'
   }
 }

@@ -6,11 +6,14 @@ const DIR = 'state/hp-files'
 
 /** The folder of the uploaded files. Changes wait in memory until the execution ends, so that a request's can be undone. */
 export class FileDisk {
+  private readonly readOnly: boolean
   /** Null marks a deleted file. */
   readonly #changes = new Map<string, Buffer | null>()
   readonly #undo = new Map<string, Buffer | null | undefined>()
 
-  constructor(private readonly readOnly: boolean) {}
+  constructor(readOnly: boolean) {
+    this.readOnly = readOnly
+  }
 
   read(name: string): Buffer | null {
     const changed = this.#changes.get(name)

@@ -44,11 +44,15 @@ const aboutOf = ({ id, name, type, size }: UploadedFile): UploadedFile => ({ id,
 const answerToBegin = ({ sealed, received }: Unfinished): object => (sealed ? { sealed } : { received })
 
 export class Uploads {
-  constructor(
-    private readonly disk: FileDisk,
-    private readonly store: FileStore,
-    private readonly time: number
-  ) {}
+  private readonly disk: FileDisk
+  private readonly store: FileStore
+  private readonly time: number
+
+  constructor(disk: FileDisk, store: FileStore, time: number) {
+    this.disk = disk
+    this.store = store
+    this.time = time
+  }
 
   /** Returns the step's answer. Every step but `end` may be repeated. */
   async serve(user: string, payload: string, mayUpload: Call, handle: Call): Promise<unknown> {

@@ -36,9 +36,12 @@ import type { KeptRange } from './ranges.ts'
 import type { LedgerReader } from './reader.ts'
 
 export class OlderLedgers {
+  private readonly store: LedgerReader & { putMeta(name: string, value: Uint8Array): Promise<void> }
   #stored: OlderRecord | null = null
 
-  constructor(private readonly store: LedgerReader & { putMeta(name: string, value: Uint8Array): Promise<void> }) {}
+  constructor(store: LedgerReader & { putMeta(name: string, value: Uint8Array): Promise<void> }) {
+    this.store = store
+  }
 
   async load(): Promise<void> {
     this.#stored = await readRecord(this.store)

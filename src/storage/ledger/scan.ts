@@ -61,6 +61,7 @@ export interface RunParts {
 type Link = ReturnType<typeof parseLink>
 
 export class Run {
+  private readonly db: LedgerDb
   #seqs: number[]
   /** A link record that is not `#indexed` may be damaged. */
   readonly #links = new Map<number, Link>()
@@ -70,10 +71,8 @@ export class Run {
   #outputs = new Map<number, Uint8Array>()
 
   /** A new run knows nothing. */
-  constructor(
-    private readonly db: LedgerDb,
-    seqs: number[] = []
-  ) {
+  constructor(db: LedgerDb, seqs: number[] = []) {
+    this.db = db
     this.#seqs = seqs
   }
 

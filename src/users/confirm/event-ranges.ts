@@ -35,12 +35,17 @@ export interface Asker extends Omit<Reader, 'masks'> {
 }
 
 export class EventRanges {
-  constructor(
-    private readonly log: EventLog,
-    private readonly chunks: Chunks,
-    private readonly findPublicTopics: () => PublicTopics | null,
-    private readonly nowMs: () => number
-  ) {}
+  private readonly log: EventLog
+  private readonly chunks: Chunks
+  private readonly findPublicTopics: () => PublicTopics | null
+  private readonly nowMs: () => number
+
+  constructor(log: EventLog, chunks: Chunks, findPublicTopics: () => PublicTopics | null, nowMs: () => number) {
+    this.log = log
+    this.chunks = chunks
+    this.findPublicTopics = findPublicTopics
+    this.nowMs = nowMs
+  }
 
   /** Returns null if this node is behind the question. */
   async answer(

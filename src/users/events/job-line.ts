@@ -8,11 +8,14 @@ const WORK_MS_MIN = 1
  * after each, and serves the subscribers' addresses round-robin.
  */
 export class JobLine {
+  private readonly rest: (tookMs: number) => Promise<void>
   readonly #queue = new FairQueue<string, () => Promise<void>>()
   #working: Promise<void> | null = null
 
   /** @param rest waits between two jobs, and gets the time that the jobs since the last pause took */
-  constructor(private readonly rest: (tookMs: number) => Promise<void>) {}
+  constructor(rest: (tookMs: number) => Promise<void>) {
+    this.rest = rest
+  }
 
   run<Result>(address: string, job: () => Promise<Result>): Promise<Result> {
     return new Promise((resolve, reject) => {

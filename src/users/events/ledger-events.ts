@@ -16,6 +16,8 @@ const FEW_EVENTS = 8
  * treats everybody else in the same way whatever that topic is.
  */
 export class LedgerEvents {
+  readonly seq: number
+  readonly timeMs: number
   /** One line for each event: the topic, a space and the JSON value. Each character is one byte (latin1). */
   readonly lines: readonly string[]
   readonly heldBytes: number
@@ -24,11 +26,9 @@ export class LedgerEvents {
   readonly #isPrivate: boolean[] = []
   #sortedTopics: string[] | null = null
 
-  constructor(
-    readonly seq: number,
-    readonly timeMs: number,
-    list: Uint8Array
-  ) {
+  constructor(seq: number, timeMs: number, list: Uint8Array) {
+    this.seq = seq
+    this.timeMs = timeMs
     let entries = 1
     this.lines = (list.length === 0 ? [] : splitEvents(list)).map((line, index) => {
       const { readers, event } = splitReaders(line)

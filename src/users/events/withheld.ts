@@ -10,10 +10,13 @@ import type { PublicTopics } from './choice.ts'
 const TOPICS_LOGGED = 8
 
 export class WithheldTopics {
+  private readonly log: Logger
   #listId = ''
   readonly #logged = new Set<string>()
 
-  constructor(private readonly log: Logger) {}
+  constructor(log: Logger) {
+    this.log = log
+  }
 
   /** @param isWanted whether a stranger has subscribed to the topic */
   note(topics: Iterable<string>, { id, patterns }: PublicTopics, isWanted: (topic: string) => boolean): void {

@@ -9,7 +9,11 @@ export const HP_VERSION = '0.6.4'
 
 /** Marks bytes that a contract wrote. The JSON codec sends them as text, whereas it sends a `Uint8Array` as hex. */
 export class Content {
-  constructor(readonly bytes: Uint8Array) {}
+  readonly bytes: Uint8Array
+
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes
+  }
 }
 
 export type Value = string | number | bigint | boolean | null | Uint8Array | Content | Value[] | Message

@@ -23,15 +23,16 @@ export interface HttpErrorDetails {
 
 /** A refusal, which the router sends as JSON. The message says what is wrong, and what to do. */
 export class HttpError extends Error {
+  readonly status: number
+  readonly code: string
+  readonly details: HttpErrorDetails
   override readonly name = 'HttpError'
 
-  constructor(
-    readonly status: number,
-    readonly code: string,
-    message: string,
-    readonly details: HttpErrorDetails = {}
-  ) {
+  constructor(status: number, code: string, message: string, details: HttpErrorDetails = {}) {
     super(message)
+    this.status = status
+    this.code = code
+    this.details = details
   }
 }
 

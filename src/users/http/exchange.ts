@@ -53,6 +53,7 @@ export async function within(ms: number, work: Promise<unknown>): Promise<void> 
 
 /** One HTTP request and its response. */
 export class Exchange implements Caller {
+  readonly request: IncomingMessage
   readonly address: string
   readonly isOverTls: boolean
   /** The router sets these three before a handler runs. The path and the query have their escapes. */
@@ -75,12 +76,8 @@ export class Exchange implements Caller {
   #isOver = false
   readonly #credit: TimeCredit
 
-  constructor(
-    readonly request: IncomingMessage,
-    response: ServerResponse,
-    caller: Caller,
-    context: ExchangeContext
-  ) {
+  constructor(request: IncomingMessage, response: ServerResponse, caller: Caller, context: ExchangeContext) {
+    this.request = request
     this.address = caller.address
     this.isOverTls = caller.isOverTls
     this.#response = response

@@ -58,17 +58,15 @@ const nameOf = (user: PublicKey, nonce: string): string => `${user} ${nonce.slic
 
 /** What follows from an integration and an idempotency key. */
 class Series {
+  private readonly datedMs: number | null
   readonly id: Buffer
   readonly name: string
   readonly #offsetMs: number
   readonly #strideMs: number
 
   /** @param datedMs the expiry of a dated key, which is a whole second */
-  constructor(
-    signer: Signer,
-    text: string,
-    private readonly datedMs: number | null
-  ) {
+  constructor(signer: Signer, text: string, datedMs: number | null) {
+    this.datedMs = datedMs
     // Derived from the secret key, so that a ledger reveals nothing of the caller's own key.
     const hash = Buffer.from(signer.derive('hp-p2p/integration-key/1', Buffer.from(text.replace(/\.line$/, ''))))
     this.id = hash.subarray(0, ID_BYTES)
@@ -93,15 +91,18 @@ class Series {
 }
 
 export class IntegrationRequests {
+  private readonly networkId: Hash
+  private readonly requests: Requests
+  private readonly memory: KeyMemory
   readonly #signers = new WeakMap<Integration, Signer>()
   /** The key that is known to have taken a user's expiry. That spares most collisions their attempt. */
   readonly #owners = new BoundedMap<string, string>(REMEMBERED)
 
-  constructor(
-    private readonly networkId: Hash,
-    private readonly requests: Requests,
-    private readonly memory: KeyMemory
-  ) {}
+  constructor(networkId: Hash, requests: Requests, memory: KeyMemory) {
+    this.networkId = networkId
+    this.requests = requests
+    this.memory = memory
+  }
 
   /** Runs a message as the integration's user, at most once for each key. Rejects with an HttpError. */
   async send(integration: Integration, request: IntegrationRequest): Promise<IntegrationOutcome> {

@@ -53,6 +53,7 @@ export interface Edit {
 }
 
 export class IntegrationStore {
+  private readonly dir: string
   #all: readonly Integration[] = []
   #byTokenHash = new Map<string, Integration>()
   #hasFile = false
@@ -62,7 +63,8 @@ export class IntegrationStore {
 
   private readonly path: string
 
-  private constructor(private readonly dir: string) {
+  private constructor(dir: string) {
+    this.dir = dir
     this.path = resolve(dir, 'cfg', 'integrations.json')
   }
 

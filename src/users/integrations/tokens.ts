@@ -32,10 +32,12 @@ function decodeBasic(value: string): string {
 }
 
 export class Tokens {
+  private readonly store: Pick<IntegrationStore, 'findByToken' | 'list' | 'onChange'>
   /** The exchanges that are being served for an integration. */
   readonly #open = new Set<Exchange>()
 
-  constructor(private readonly store: Pick<IntegrationStore, 'findByToken' | 'list' | 'onChange'>) {
+  constructor(store: Pick<IntegrationStore, 'findByToken' | 'list' | 'onChange'>) {
+    this.store = store
     store.onChange(({ before, after }) => {
       if (before === undefined || before.tokenHash === after?.tokenHash) return
       for (const exchange of this.#open)

@@ -40,11 +40,14 @@ export interface UploadUser {
 }
 
 export class UploadSender {
+  private readonly user: UploadUser
   readonly #key = randomBytes(16).toString('hex')
   /** True while the contract may hold bytes of this upload. */
   #needsCancel = false
 
-  constructor(private readonly user: UploadUser) {}
+  constructor(user: UploadUser) {
+    this.user = user
+  }
 
   async begin(size: number, about: Uint8Array): Promise<StepAnswer> {
     this.#needsCancel = true

@@ -112,14 +112,17 @@ function decodeName(escaped: string): string {
 }
 
 class Upload {
+  private readonly parts: Parts
+  private readonly exchange: Exchange
+  private readonly integration: Integration
+  private readonly offer: Offer & FileBody
   readonly #sender: UploadSender
 
-  constructor(
-    private readonly parts: Parts,
-    private readonly exchange: Exchange,
-    private readonly integration: Integration,
-    private readonly offer: Offer & FileBody
-  ) {
+  constructor(parts: Parts, exchange: Exchange, integration: Integration, offer: Offer & FileBody) {
+    this.parts = parts
+    this.exchange = exchange
+    this.integration = integration
+    this.offer = offer
     const { node, calls, requests } = parts
     const requestOf = (message: Uint8Array) => ({ message, isRaw: false, key: createRetryKey(node.now(), false) })
     this.#sender = new UploadSender({

@@ -56,6 +56,7 @@ export interface CallFailures {
 }
 
 export class RecentCalls {
+  private readonly programInForce: () => string | undefined
   readonly #calls = new BoundedMap<string, { atMs: number; hasFailed: boolean }[]>(KEPT.addresses)
   #program: string | undefined
   #workedMs = Number.NEGATIVE_INFINITY
@@ -63,7 +64,9 @@ export class RecentCalls {
   #error = ''
 
   /** @param programInForce the calls of an earlier program say nothing about this one */
-  constructor(private readonly programInForce: () => string | undefined) {}
+  constructor(programInForce: () => string | undefined) {
+    this.programInForce = programInForce
+  }
 
   /** @param address undefined for a call that no user has made through this node */
   note(address: string | undefined, end: CallEnd): void {

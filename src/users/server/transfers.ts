@@ -15,6 +15,10 @@ const REPORT_EVERY_MS = 1000
 const REPORT_BYTES_MIN = 1024
 
 export class Transfers {
+  private readonly ws: WebSocket
+  private readonly socket: Socket
+  private readonly ping: () => void
+  private readonly send: (report: Uint8Array) => void
   /** Set if the client has asked for reports. */
   tag: Uint8Array | null = null
   #bytesSincePing = 0
@@ -22,12 +26,12 @@ export class Transfers {
   #incoming: { sinceMs: number; bytes: number; isReported: boolean } | null = null
 
   /** @param send sends a report, which counts against the connection's limits like other output */
-  constructor(
-    private readonly ws: WebSocket,
-    private readonly socket: Socket,
-    private readonly ping: () => void,
-    private readonly send: (report: Uint8Array) => void
-  ) {}
+  constructor(ws: WebSocket, socket: Socket, ping: () => void, send: (report: Uint8Array) => void) {
+    this.ws = ws
+    this.socket = socket
+    this.ping = ping
+    this.send = send
+  }
 
   write(data: Uint8Array, binary: boolean, sent: () => void): void {
     const tag = data.length > PIECE_BYTES ? this.tag : null

@@ -58,6 +58,12 @@ function describeFailure({ status, retryAfterMs, error, effect }: WebhookRespons
 }
 
 export class Delivery {
+  private readonly webhook: Webhook
+  private readonly event: WebhookEvent & { isAddressed: boolean }
+  private readonly receiver: Receiver
+  private readonly replier: Replier | null
+  /** `owed` must be this event's. */
+  private readonly before: Pick<Progress, 'givenUpMs' | 'owed'> & { isInDoubt?: boolean }
   /** What the operator may see of the latest attempt's response. */
   seen: Pick<WebhookAttempt, 'status' | 'excerpt'> = { status: null }
   /** A final answer whose reply has yet to run. The receiver is not called again for it. */
@@ -68,13 +74,17 @@ export class Delivery {
   #serverErrors = 0
 
   constructor(
-    private readonly webhook: Webhook,
-    private readonly event: WebhookEvent & { isAddressed: boolean },
-    private readonly receiver: Receiver,
-    private readonly replier: Replier | null,
-    /** `owed` must be this event's. */
-    private readonly before: Pick<Progress, 'givenUpMs' | 'owed'> & { isInDoubt?: boolean } = {}
+    webhook: Webhook,
+    event: WebhookEvent & { isAddressed: boolean },
+    receiver: Receiver,
+    replier: Replier | null,
+    before: Pick<Progress, 'givenUpMs' | 'owed'> & { isInDoubt?: boolean } = {}
   ) {
+    this.webhook = webhook
+    this.event = event
+    this.receiver = receiver
+    this.replier = replier
+    this.before = before
     this.#kept = before.owed && { ...before.owed, body: Buffer.from(before.owed.base64, 'base64') }
     if (before.owed?.status && before.owed.error !== SKIPPED.error) this.seen = { status: before.owed.status }
   }

@@ -44,6 +44,8 @@ interface Message {
 }
 
 export class Receiver {
+  private readonly settings: Pick<WebhookSettings, 'url' | 'method' | 'reply' | 'api'>
+  private readonly limits
   readonly #url: URL
   readonly #transport: typeof http | typeof https
   readonly #agent: http.Agent
@@ -51,10 +53,9 @@ export class Receiver {
   #connecting: AbortController | null = null
   #proxyFailure: unknown = null
 
-  constructor(
-    private readonly settings: Pick<WebhookSettings, 'url' | 'method' | 'reply' | 'api'>,
-    private readonly limits = CALL_LIMITS
-  ) {
+  constructor(settings: Pick<WebhookSettings, 'url' | 'method' | 'reply' | 'api'>, limits = CALL_LIMITS) {
+    this.settings = settings
+    this.limits = limits
     this.#url = new URL(settings.url)
     configuredHosts.add(this.#url.hostname)
     const isSecure = this.#url.protocol === 'https:'

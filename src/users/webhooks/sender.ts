@@ -66,6 +66,9 @@ export interface SenderOptions {
 const routeOf = ({ method, url, api }: Webhook): string => `${method} ${url} ${api}`
 
 export class Sender {
+  integration: WebhookIntegration
+  progress: Progress
+  private readonly options: SenderOptions
   /** The event that is being delivered, the cursor after it, and how many attempts have failed. */
   pending: { event: WebhookEvent; cursor: string; failures: number } | null = null
   /** False until an event has been delivered, or none has been found to wait. */
@@ -87,11 +90,11 @@ export class Sender {
   afterMissing: number | null = null
   #run: { ending: AbortController; done: Promise<void> } | null = null
 
-  constructor(
-    public integration: WebhookIntegration,
-    public progress: Progress,
-    private readonly options: SenderOptions
-  ) {}
+  constructor(integration: WebhookIntegration, progress: Progress, options: SenderOptions) {
+    this.integration = integration
+    this.progress = progress
+    this.options = options
+  }
 
   get cursor(): Cursor {
     return parseCursor(this.progress.cursor) as Cursor

@@ -47,12 +47,13 @@ export type OwedReply = v.InferOutput<typeof OWED_REPLY>
 
 /** An attempt has failed. The message is shown to the operator, and must hold no secret. */
 export class DeliveryError extends Error {
-  constructor(
-    readonly code: string,
-    message: string,
-    readonly retryAfterMs = 0
-  ) {
+  readonly code: string
+  readonly retryAfterMs: number
+
+  constructor(code: string, message: string, retryAfterMs = 0) {
     super(message)
+    this.code = code
+    this.retryAfterMs = retryAfterMs
   }
 }
 

@@ -37,16 +37,21 @@ export interface CallService {
 
 /** A call is open until it is answered, refused or cancelled, or its connection closes. Later replies are ignored. */
 export class Call {
+  readonly link: ProtocolLink
+  readonly user: PublicKey
+  private readonly head: Uint8Array
+  private readonly forget: () => void
+  private readonly beforeRefusal: (() => void) | undefined
   readonly #ending = new LightSignal()
   #isOpen = true
 
-  constructor(
-    readonly link: ProtocolLink,
-    readonly user: PublicKey,
-    private readonly head: Uint8Array,
-    private readonly forget: () => void,
-    private readonly beforeRefusal?: () => void
-  ) {}
+  constructor(link: ProtocolLink, user: PublicKey, head: Uint8Array, forget: () => void, beforeRefusal?: () => void) {
+    this.link = link
+    this.user = user
+    this.head = head
+    this.forget = forget
+    this.beforeRefusal = beforeRefusal
+  }
 
   /** Aborted if the user cancels the open call, or leaves. */
   get signal(): Signal {
@@ -86,17 +91,28 @@ export class Call {
 
 /** The open calls of one connection. */
 export class OpenCalls {
+  private readonly link: ProtocolLink
+  private readonly services: readonly CallService[]
+  private readonly user: PublicKey
+  private readonly tag: Buffer
+  private readonly beforeRefusal: (() => void) | undefined
   readonly #calls = new Map<number, Call>()
   #isWatching = false
   #freeCancels = 0
 
   constructor(
-    private readonly link: ProtocolLink,
-    private readonly services: readonly CallService[],
-    private readonly user: PublicKey,
-    private readonly tag: Buffer,
-    private readonly beforeRefusal?: () => void
-  ) {}
+    link: ProtocolLink,
+    services: readonly CallService[],
+    user: PublicKey,
+    tag: Buffer,
+    beforeRefusal?: () => void
+  ) {
+    this.link = link
+    this.services = services
+    this.user = user
+    this.tag = tag
+    this.beforeRefusal = beforeRefusal
+  }
 
   /** Tells the client which calls it may make. */
   get notice(): UserNotice {

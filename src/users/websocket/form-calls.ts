@@ -6,10 +6,13 @@ import { FORM_CALL } from '../../base/codec/frames.ts'
 import type { Call, CallService } from './calls.ts'
 
 export class FormCalls implements CallService {
+  private readonly findForm: () => Promise<{ frames: boolean; lineEnds: boolean }>
   readonly kind = FORM_CALL
   readonly name = 'form'
 
-  constructor(private readonly findForm: () => Promise<{ frames: boolean; lineEnds: boolean }>) {}
+  constructor(findForm: () => Promise<{ frames: boolean; lineEnds: boolean }>) {
+    this.findForm = findForm
+  }
 
   serve(call: Call): void {
     this.findForm().then(

@@ -97,6 +97,11 @@ export function parseHelo(data: Uint8Array): Helo | string {
 }
 
 class PrototypeSession implements ProtocolSession {
+  private readonly link: ProtocolLink
+  private readonly reads: Reads | undefined
+  private readonly services: readonly CallService[]
+  private readonly bursts: TurnBudget
+  private readonly conditions: UserConditions | undefined
   #inputs = 0
   /** Null unless the helo has asked for reads. */
   #ownReads: PrototypeReads | null = null
@@ -109,12 +114,18 @@ class PrototypeSession implements ProtocolSession {
   #explain = (): void => {}
 
   constructor(
-    private readonly link: ProtocolLink,
-    private readonly reads: Reads | undefined,
-    private readonly services: readonly CallService[],
-    private readonly bursts: TurnBudget,
-    private readonly conditions?: UserConditions
-  ) {}
+    link: ProtocolLink,
+    reads: Reads | undefined,
+    services: readonly CallService[],
+    bursts: TurnBudget,
+    conditions?: UserConditions
+  ) {
+    this.link = link
+    this.reads = reads
+    this.services = services
+    this.bursts = bursts
+    this.conditions = conditions
+  }
 
   start(): void {
     this.link.send(encodeChallenge(this.link.challenge, this.link.recoveries), false)

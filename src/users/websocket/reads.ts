@@ -23,6 +23,12 @@ const POSITION_BYTES = HEAD_BYTES + 8
  * with a random tag, which neither its application nor the contract knows.
  */
 export class PrototypeReads {
+  private readonly link: ProtocolLink
+  private readonly reads: Reads
+  private readonly user: PublicKey
+  private readonly tag: Buffer
+  private readonly sendNotice: (notice: UserNotice) => void
+  private readonly beforeRefusal: (() => void) | undefined
   readonly #hasPositions: boolean
   readonly #acceptsStale: boolean
   /** The ledger that the user's next reads must include. */
@@ -32,14 +38,20 @@ export class PrototypeReads {
   #sentSeq = 0
 
   constructor(
-    private readonly link: ProtocolLink,
-    private readonly reads: Reads,
-    private readonly user: PublicKey,
-    private readonly tag: Buffer,
+    link: ProtocolLink,
+    reads: Reads,
+    user: PublicKey,
+    tag: Buffer,
     helo: { positions?: boolean; stale?: boolean },
-    private readonly sendNotice: (notice: UserNotice) => void,
-    private readonly beforeRefusal?: () => void
+    sendNotice: (notice: UserNotice) => void,
+    beforeRefusal?: () => void
   ) {
+    this.link = link
+    this.reads = reads
+    this.user = user
+    this.tag = tag
+    this.sendNotice = sendNotice
+    this.beforeRefusal = beforeRefusal
     this.#hasPositions = helo.positions === true
     this.#acceptsStale = helo.stale === true
   }

@@ -36,13 +36,15 @@ export interface RequestTerms {
 }
 
 export class RequestCalls implements CallService {
+  private readonly requests: Requests
+  private readonly terms: () => RequestTerms
   readonly kind = 1
   readonly name = 'request'
 
-  constructor(
-    private readonly requests: Requests,
-    private readonly terms: () => RequestTerms
-  ) {}
+  constructor(requests: Requests, terms: () => RequestTerms) {
+    this.requests = requests
+    this.terms = terms
+  }
 
   describe() {
     const { networkId, timeMs, signedOnly, inputBytes, messageBytes, messagesPerMinute, fits } = this.terms()

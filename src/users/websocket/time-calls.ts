@@ -7,11 +7,14 @@ import type { TimeProof } from '../../base/model/no-effect-proof.ts'
 import type { Call, CallService } from './calls.ts'
 
 export class TimeCalls implements CallService {
+  private readonly prove: () => Promise<TimeProof | null>
   readonly kind = 3
   readonly name = 'time'
 
   /** @param prove gives null if too few validators have signed, and never rejects */
-  constructor(private readonly prove: () => Promise<TimeProof | null>) {}
+  constructor(prove: () => Promise<TimeProof | null>) {
+    this.prove = prove
+  }
 
   serve(call: Call): void {
     void this.prove().then((proof) => {

@@ -58,16 +58,29 @@ function textOf({ code, message, retryAfterMs }: HotPocketClientError): string {
 
 /** A user of the JavaScript client. One client is one session. */
 export class LibraryCaller implements Caller {
+  readonly name: string
+  readonly client: HotPocketClient
+  private readonly cut: () => void
+  readonly connection: () => string
+  private readonly build: Build
+  private readonly kindOfCode: typeof KIND_OF_CODE
   readonly mayRepeat = false
 
   private constructor(
-    readonly name: string,
-    readonly client: HotPocketClient,
-    private readonly cut: () => void,
-    readonly connection: () => string,
-    private readonly build: Build,
-    private readonly kindOfCode: typeof KIND_OF_CODE
-  ) {}
+    name: string,
+    client: HotPocketClient,
+    cut: () => void,
+    connection: () => string,
+    build: Build,
+    kindOfCode: typeof KIND_OF_CODE
+  ) {
+    this.name = name
+    this.client = client
+    this.cut = cut
+    this.connection = connection
+    this.build = build
+    this.kindOfCode = kindOfCode
+  }
 
   /**
    * @param network the network's id, if the client is to verify receipts
@@ -179,6 +192,10 @@ export async function post(
 
 /** A user of plain HTTP, who gives each request an Idempotency-Key. */
 export class HttpCaller implements Caller {
+  readonly name: string
+  private readonly nodes: NodeProcess[]
+  private readonly isSession: boolean
+  private readonly token: string | undefined
   readonly mayRepeat = true
   #node: NodeProcess
   #highestLedger = 0
@@ -187,13 +204,11 @@ export class HttpCaller implements Caller {
    * @param isSession whether reads ask for the highest ledger that the user has seen
    * @param token that of an integration which all the nodes have
    */
-  constructor(
-    readonly name: string,
-    private readonly nodes: NodeProcess[],
-    random: Random,
-    private readonly isSession: boolean,
-    private readonly token?: string
-  ) {
+  constructor(name: string, nodes: NodeProcess[], random: Random, isSession: boolean, token?: string) {
+    this.name = name
+    this.nodes = nodes
+    this.isSession = isSession
+    this.token = token
     this.#node = random.pick(nodes)
   }
 

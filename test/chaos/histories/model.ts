@@ -123,13 +123,15 @@ function replyTo({ isRead, command }: Call): ReplyKind {
 }
 
 class Model {
+  private readonly history: History
   readonly findings: Finding[] = []
   /** The calls of each command, the earliest first. */
   readonly #callsOf: Map<string, Call[]>
   /** The position of each write in the proposed order. */
   readonly #positions = new Map<string, number>()
 
-  constructor(private readonly history: History) {
+  constructor(history: History) {
+    this.history = history
     const byStart = history.calls.toSorted((a, b) => a.startMs - b.startMs)
     this.#callsOf = groupBy(byStart, ({ command }) => command.id)
     for (const [position, id] of history.order.entries()) {

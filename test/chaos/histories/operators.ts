@@ -21,19 +21,24 @@ const DEPLOYED_MEANWHILE = /a program was deployed during the backup|bin\/ canno
 const NO_STATE = /no agreed state of a kept ledger/
 
 export class Operators {
+  private readonly network: ChaosNetwork
+  private readonly project: string
+  private readonly timeline: Timeline
+  private readonly now: () => number
+  private readonly patienceMs: number
   /** The newest backup of each node. */
   readonly backups = new Map<number, Backup>()
   /** The hashes of some ledgers that a node with the full history has shown, and must show for ever. */
   readonly #archived: { node: number; seq: number; hash: string; sinceMs: number }[] = []
   #files = 0
 
-  constructor(
-    private readonly network: ChaosNetwork,
-    private readonly project: string,
-    private readonly timeline: Timeline,
-    private readonly now: () => number,
-    private readonly patienceMs: number
-  ) {}
+  constructor(network: ChaosNetwork, project: string, timeline: Timeline, now: () => number, patienceMs: number) {
+    this.network = network
+    this.project = project
+    this.timeline = timeline
+    this.now = now
+    this.patienceMs = patienceMs
+  }
 
   async command<T>(...args: string[]): Promise<T> {
     const { main } = this.network.node(0)

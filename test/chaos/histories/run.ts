@@ -148,6 +148,9 @@ export async function runHistory(options: HistoryOptions): Promise<HistoryOutcom
 }
 
 class HistoryRun implements Run {
+  private readonly options: HistoryOptions
+  private readonly network: ChaosNetwork
+  private readonly build: Build
   readonly timeline: Timeline
   readonly faults: Faults
   readonly histories: History[] = []
@@ -166,12 +169,10 @@ class HistoryRun implements Run {
   readonly #startMs = performance.now()
   readonly #now = (): number => performance.now() - this.#startMs
 
-  constructor(
-    private readonly options: HistoryOptions,
-    private readonly network: ChaosNetwork,
-    private readonly build: Build,
-    project: string
-  ) {
+  constructor(options: HistoryOptions, network: ChaosNetwork, build: Build, project: string) {
+    this.options = options
+    this.network = network
+    this.build = build
     this.timeline = new Timeline(options.onLine)
     this.watch = new Watch(network, this.timeline)
     this.faults = new Faults(network, this.watch, this.timeline, () => false)

@@ -45,6 +45,9 @@ export async function runSuccession(options: HistoryOptions): Promise<HistoryOut
 }
 
 class Succession {
+  private readonly options: HistoryOptions
+  private readonly build: Build
+  private readonly dir: string
   readonly started: NodeProcess[] = []
   readonly findings: Finding[] = []
   readonly faults = new Map<string, number>()
@@ -53,11 +56,10 @@ class Succession {
   readonly #random: Random
   #validators: NodeProcess[] = []
 
-  constructor(
-    private readonly options: HistoryOptions,
-    private readonly build: Build,
-    private readonly dir: string
-  ) {
+  constructor(options: HistoryOptions, build: Build, dir: string) {
+    this.options = options
+    this.build = build
+    this.dir = dir
     this.timeline = new Timeline(options.onLine)
     this.#random = new Random(options.seed)
     this.witness = new Witness(build, new Random(options.seed), PATIENCE_MS)

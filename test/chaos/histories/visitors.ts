@@ -66,15 +66,16 @@ export async function fetchOutcome(url: string, method: string): Promise<Outcome
 }
 
 export class Visitors {
+  private readonly urls: readonly string[]
+  private readonly options: { seed: number; users: number; pauseMs: number }
   readonly visits: Visit[] = []
   readonly #random: Random
   readonly #names: string[]
   #ids = 0
 
-  constructor(
-    private readonly urls: readonly string[],
-    private readonly options: { seed: number; users: number; pauseMs: number }
-  ) {
+  constructor(urls: readonly string[], options: { seed: number; users: number; pauseMs: number }) {
+    this.urls = urls
+    this.options = options
     this.#random = new Random(options.seed + 1)
     this.#names = drawNames(options.seed)
   }

@@ -45,6 +45,10 @@ interface Hook extends HookHistory {
 }
 
 export class Webhooks {
+  private readonly network: ChaosNetwork
+  private readonly operators: Operators
+  private readonly timeline: Timeline
+  private readonly patienceMs: number
   readonly histories: WebhookHistory[] = []
   /** The integration that two nodes share. */
   shared: { token: string; nodes: NodeProcess[] } | undefined
@@ -56,13 +60,11 @@ export class Webhooks {
   /** Requests to a path that no operator has chosen. */
   readonly #strays: string[] = []
 
-  constructor(
-    private readonly network: ChaosNetwork,
-    private readonly operators: Operators,
-    private readonly timeline: Timeline,
-    seed: number,
-    private readonly patienceMs: number
-  ) {
+  constructor(network: ChaosNetwork, operators: Operators, timeline: Timeline, seed: number, patienceMs: number) {
+    this.network = network
+    this.operators = operators
+    this.timeline = timeline
+    this.patienceMs = patienceMs
     this.#random = new Random(seed * 4096 - 1024)
   }
 

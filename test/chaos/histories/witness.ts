@@ -16,6 +16,9 @@ const DRAWN_RECEIPTS = 3
 const RECEIPT_MS = 120_000
 
 export class Witness {
+  private readonly build: Build
+  private readonly random: Random
+  private readonly timeoutMs: number
   /** Nobody else writes, so the index of a call is its position in the register. */
   readonly calls: Call[] = []
   /** The ledger of the last call. */
@@ -25,11 +28,11 @@ export class Witness {
   /** The id that the network had at first. */
   #network = ''
 
-  constructor(
-    private readonly build: Build,
-    private readonly random: Random,
-    private readonly timeoutMs: number
-  ) {}
+  constructor(build: Build, random: Random, timeoutMs: number) {
+    this.build = build
+    this.random = random
+    this.timeoutMs = timeoutMs
+  }
 
   async begin(node: NodeProcess): Promise<void> {
     this.#network = await fullIdAt(node)

@@ -77,6 +77,13 @@ function drawWrite(random: Random, id: string): Write {
 
 /** Users who do random work, and note each call. The seed fixes what each of them tries, but not when. */
 export class Workload {
+  private readonly callers: Caller[]
+  private readonly seed: number
+  private readonly pauseMs: number
+  private readonly now: () => number
+  private readonly hasOverload: boolean
+  /** A lone validator agrees with itself, so no write can make its ledger void. */
+  private readonly isLone: boolean
   readonly calls: Call[] = []
   moves = 0
   /** Many cheap calls instead of a few costly ones, for a run whose subject is the client. */
@@ -85,14 +92,20 @@ export class Workload {
 
   /** @param pauseMs the mean pause between two steps of a lane */
   constructor(
-    private readonly callers: Caller[],
-    private readonly seed: number,
-    private readonly pauseMs: number,
-    private readonly now: () => number,
-    private readonly hasOverload = false,
-    /** A lone validator agrees with itself, so no write can make its ledger void. */
-    private readonly isLone = false
-  ) {}
+    callers: Caller[],
+    seed: number,
+    pauseMs: number,
+    now: () => number,
+    hasOverload = false,
+    isLone = false
+  ) {
+    this.callers = callers
+    this.seed = seed
+    this.pauseMs = pauseMs
+    this.now = now
+    this.hasOverload = hasOverload
+    this.isLone = isLone
+  }
 
   /** The users work while `work` runs. All their calls have ended afterwards. */
   async during(work: () => Promise<void>): Promise<void> {

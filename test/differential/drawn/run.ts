@@ -65,6 +65,8 @@ interface Site {
 }
 
 export class Oracle {
+  private readonly bare: Site
+  private readonly adapted: Site
   /** How many responses were equal, and how many requests the adapter has rightly refused. */
   readonly counts = { equal: 0, refused: 0 }
   #ledger = 0
@@ -75,10 +77,10 @@ export class Oracle {
   /** What the files have on both sides. */
   #times: Times = {}
 
-  constructor(
-    private readonly bare: Site,
-    private readonly adapted: Site
-  ) {}
+  constructor(bare: Site, adapted: Site) {
+    this.bare = bare
+    this.adapted = adapted
+  }
 
   /** Returns the first difference, because all later ones may follow from it. */
   async visit({ plan, calls }: { plan: Plan; calls: Call[] }): Promise<string | null> {

@@ -34,12 +34,14 @@ function suspects(calls: Call[], step: 'sent' | 'left', untilMs: number): string
 }
 
 export class Judge {
+  private readonly subject: Subject
+  private readonly bytesAtFirst: number
   #logLines = 0
 
-  private constructor(
-    private readonly subject: Subject,
-    private readonly bytesAtFirst: number
-  ) {}
+  private constructor(subject: Subject, bytesAtFirst: number) {
+    this.subject = subject
+    this.bytesAtFirst = bytesAtFirst
+  }
 
   /** Takes the node as it is now for the norm. */
   static async of(subject: Subject): Promise<Judge> {

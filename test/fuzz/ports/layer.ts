@@ -33,14 +33,16 @@ export interface Layer {
 
 /** One connection to the node, with a key and an address of its own, so that no ban or rate of another one hides a fault. */
 export class Caller {
+  readonly subject: Subject
+  readonly number: number
   readonly keys = createKeyPair()
   socket: Socket | undefined
 
   /** @param number chooses the address on the loopback */
-  constructor(
-    readonly subject: Subject,
-    readonly number: number
-  ) {}
+  constructor(subject: Subject, number: number) {
+    this.subject = subject
+    this.number = number
+  }
 
   dial(port: PortName | 'admin socket'): Promise<Pipe> {
     const { subject, number } = this

@@ -26,9 +26,12 @@ const readRecord = async (pipe: Pipe): Promise<Buffer> => pipe.read((await pipe.
 const rawOf = (key: KeyObject): Buffer => key.export({ type: 'spki', format: 'der' }).subarray(-KEY_BYTES)
 
 class Cipher {
+  private readonly key: Buffer
   #count = 0
 
-  constructor(private readonly key: Buffer) {}
+  constructor(key: Buffer) {
+    this.key = key
+  }
 
   seal(plain: Uint8Array, known: Buffer = NONE): Buffer {
     const cipher = createCipheriv('chacha20-poly1305', this.key, this.#nonce(), TAG)

@@ -13,6 +13,7 @@ const UNREAD_MAX = 1024 * 1024
 export class Closed extends Error {}
 
 export class Pipe {
+  readonly write: (bytes: Uint8Array) => Promise<void>
   /** All bytes that have arrived. */
   received = 0
   isClosed = false
@@ -20,7 +21,9 @@ export class Pipe {
   #wake = (): void => {}
 
   /** @param write resolves when the bytes have left, or never will */
-  constructor(readonly write: (bytes: Uint8Array) => Promise<void>) {}
+  constructor(write: (bytes: Uint8Array) => Promise<void>) {
+    this.write = write
+  }
 
   push(bytes: Uint8Array): void {
     this.received += bytes.length

@@ -29,15 +29,19 @@ export interface Measures {
 }
 
 export class Subject {
+  readonly node: NodeProcess
+  readonly ports: Record<PortName, number>
+  readonly genesis: Genesis
+  readonly wireVersion: number
   /** How often in a row `whenIdle` has waited in vain. */
   restless = 0
 
-  private constructor(
-    readonly node: NodeProcess,
-    readonly ports: Record<PortName, number>,
-    readonly genesis: Genesis,
-    readonly wireVersion: number
-  ) {}
+  private constructor(node: NodeProcess, ports: Record<PortName, number>, genesis: Genesis, wireVersion: number) {
+    this.node = node
+    this.ports = ports
+    this.genesis = genesis
+    this.wireVersion = wireVersion
+  }
 
   /** Starts a network of one validator in `dir`, with all its ports open. */
   static async start(build: Build, dir: string): Promise<Subject> {

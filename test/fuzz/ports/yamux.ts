@@ -19,10 +19,12 @@ export function yamuxFrame(type: number, flags: number, stream: number, content:
 }
 
 export class Yamux {
+  readonly below: Pipe
   readonly #streams = new Map<number, { pipe: Pipe; window: number }>()
   readonly #events = new EventEmitter()
 
-  constructor(readonly below: Pipe) {
+  constructor(below: Pipe) {
+    this.below = below
     pump(
       () => this.#readFrame(),
       () => {

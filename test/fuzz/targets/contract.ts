@@ -32,8 +32,11 @@ function readMessages(text: string): { sender: string; data: string }[] {
 
 /** Reads small numbers off the input. */
 class Steps {
+  readonly bytes: Uint8Array
   #at = 0
-  constructor(readonly bytes: Uint8Array) {}
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes
+  }
 
   get isOver(): boolean {
     return this.#at >= this.bytes.length

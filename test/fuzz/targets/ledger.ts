@@ -61,6 +61,7 @@ async function readTableFile(): Promise<Uint8Array> {
 
 /** The database in memory: LevelDB itself is not what is tested here, and a hundred times as slow. */
 class MemoryDb {
+  readonly entries: Entries
   readonly path = 'memory'
   readonly aside = {
     async copy(_: string, lines: AsyncIterable<Uint8Array>): Promise<void> {
@@ -68,7 +69,9 @@ class MemoryDb {
     }
   }
 
-  constructor(readonly entries: Entries) {}
+  constructor(entries: Entries) {
+    this.entries = entries
+  }
 
   async get(key: Key): Promise<Uint8Array | null> {
     return this.entries.get(key.toString()) ?? null

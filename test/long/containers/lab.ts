@@ -85,15 +85,16 @@ const bootScript = (groupMounts: string[]) => `
   read _`
 
 export class Lab {
+  readonly folder: string
+  readonly tools: string
   /** Where commands run. */
   cwd: string
   readonly #groups: string[]
   readonly #holder: ChildProcess
 
-  private constructor(
-    readonly folder: string,
-    readonly tools: string
-  ) {
+  private constructor(folder: string, tools: string) {
+    this.folder = folder
+    this.tools = tools
     const groups = makeGroups(basename(folder))
     const namespaces = ['--net', '--mount', '--pid', '--uts', '--ipc', '--cgroup', '--fork', '--mount-proc']
     this.cwd = folder

@@ -33,13 +33,15 @@ interface Access {
 }
 
 export class Validators {
+  readonly lab: Lab
+  readonly access: Access
   /** The counter, by the answers that users have got. */
   total = 0
 
-  constructor(
-    readonly lab: Lab,
-    readonly access: Access
-  ) {}
+  constructor(lab: Lab, access: Access) {
+    this.lab = lab
+    this.access = access
+  }
 
   exec = (index: number, ...words: string[]): Promise<string> => this.lab.run(...this.access.exec(index), ...words)
   logs = async (index: number): Promise<string> => (await this.lab.attempt(this.access.logs(index))).output

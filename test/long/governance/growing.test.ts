@@ -42,9 +42,12 @@ const dirsOf = (nodes: NodeProcess[]): string[] => nodes.map(({ dir }) => dir)
 
 /** A network that begins with one validator; the first `size` nodes are the validators. */
 class Growing {
+  readonly cluster: Cluster
   size = 1
 
-  constructor(readonly cluster: Cluster) {}
+  constructor(cluster: Cluster) {
+    this.cluster = cluster
+  }
 
   get validators(): NodeProcess[] {
     return this.cluster.nodes.slice(0, this.size)

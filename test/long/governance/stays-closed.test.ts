@@ -87,13 +87,15 @@ async function foundWithRelay(): Promise<{ hidden: NodeProcess; address: string 
 
 /** The volumes of one container, and the commands that the image runs on them. */
 class Container {
+  readonly flags: string[]
+  readonly keys: object
   readonly #root = newPath()
   #node: NodeProcess | undefined
 
-  constructor(
-    readonly flags: string[],
-    readonly keys: object = {}
-  ) {}
+  constructor(flags: string[], keys: object = {}) {
+    this.flags = flags
+    this.keys = keys
+  }
 
   async up(main = MAIN): Promise<NodeProcess> {
     await this.#node?.stop()

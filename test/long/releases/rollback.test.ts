@@ -82,12 +82,14 @@ async function adopt(dir: string): Promise<NodeProcess> {
 
 /** A back office that uploads files with a token, and checks that the node has forgotten none. */
 class Office {
+  private readonly node: NodeProcess
+  token: string
   readonly #answers = new Map<string, string>()
 
-  constructor(
-    private readonly node: NodeProcess,
-    public token: string
-  ) {}
+  constructor(node: NodeProcess, token: string) {
+    this.node = node
+    this.token = token
+  }
 
   get names(): string[] {
     return [...this.#answers.keys()]

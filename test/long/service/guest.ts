@@ -38,10 +38,13 @@ const KERNEL_OPTIONS = [
 const EXCERPT_LINES = 60
 
 export class Guest {
+  private readonly disk: GuestDisk
   #power: { qemu: ChildProcess; lines: AsyncIterator<string>; ended: Promise<unknown> } | undefined
   readonly #console: string[] = []
 
-  constructor(private readonly disk: GuestDisk) {}
+  constructor(disk: GuestDisk) {
+    this.disk = disk
+  }
 
   /** The last lines of the console, of QEMU's complaints, and of the commands. */
   get excerpt(): string {

@@ -18,6 +18,7 @@ const TIMEOUTS = { proposeMs: 40, prevoteMs: 40, precommitMs: 40, stepMs: 20, ma
 
 /** Gives a validator a disk that forgets, and holds it to all that it sends. */
 class Witness {
+  readonly member: Member
   readonly disk: SimDisk
   locksRestored = 0
   /** What each proposal and vote has said, by its name. */
@@ -25,10 +26,8 @@ class Witness {
   /** The ledger of the last pledge or precommit for each seq. */
   readonly #bound = new Map<number, Hash>()
 
-  constructor(
-    readonly member: Member,
-    random: Random
-  ) {
+  constructor(member: Member, random: Random) {
+    this.member = member
     this.disk = new SimDisk(random)
     member.openJournal = () => this.disk.open()
     // Now and then the disk is so slow that the others go on meanwhile.

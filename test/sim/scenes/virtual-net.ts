@@ -85,6 +85,8 @@ export type Described = ReturnType<typeof describeMessage>
 
 /** A validator with the real driver, intake, pool, fetcher, journal and signatures. Its disk and contract are stand-ins. */
 export class Member {
+  readonly net: VirtualNet
+  readonly signer: Signer
   readonly key: PublicKey
   readonly ledgers: ClosedLedger[] = []
   readonly file = new MemoryFile()
@@ -107,10 +109,9 @@ export class Member {
   #knownUser: TestUser | undefined
   #waiting: { inputs: ProposalContent['inputs']; seq: number | null; answer: () => void } | null = null
 
-  constructor(
-    readonly net: VirtualNet,
-    readonly signer: Signer
-  ) {
+  constructor(net: VirtualNet, signer: Signer) {
+    this.net = net
+    this.signer = signer
     this.key = signer.publicKey
     this.pool = this.#createPool()
   }

@@ -7,14 +7,13 @@ export interface OpenableFiles extends ContractFiles {
 
 /** What a resident contract keeps of the state: it reads no file twice, and holds each one open. */
 export class ResidentMemory implements ContractFiles {
+  readonly program: string | undefined
   readonly #files: OpenableFiles
   readonly #known = new Map<string, { bytes: Buffer | undefined; inode: number | undefined }>()
 
   /** @param program the hash of the program that was started; undefined for the original one */
-  constructor(
-    files: OpenableFiles,
-    readonly program: string | undefined
-  ) {
+  constructor(files: OpenableFiles, program: string | undefined) {
+    this.program = program
     this.#files = files
   }
 

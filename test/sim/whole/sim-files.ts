@@ -79,18 +79,40 @@ export interface Inode {
 }
 
 class Stats<N extends number | bigint> {
+  readonly kind: Inode['kind']
+  readonly dev: N
+  readonly ino: N
+  readonly mode: N
+  readonly nlink: N
+  readonly size: N
+  readonly mtimeMs: N
+  readonly ctimeMs: N
+  readonly mtimeNs: bigint | undefined
+  readonly ctimeNs: bigint | undefined
+
   constructor(
-    readonly kind: Inode['kind'],
-    readonly dev: N,
-    readonly ino: N,
-    readonly mode: N,
-    readonly nlink: N,
-    readonly size: N,
-    readonly mtimeMs: N,
-    readonly ctimeMs: N,
-    readonly mtimeNs?: bigint,
-    readonly ctimeNs?: bigint
-  ) {}
+    kind: Inode['kind'],
+    dev: N,
+    ino: N,
+    mode: N,
+    nlink: N,
+    size: N,
+    mtimeMs: N,
+    ctimeMs: N,
+    mtimeNs?: bigint,
+    ctimeNs?: bigint
+  ) {
+    this.kind = kind
+    this.dev = dev
+    this.ino = ino
+    this.mode = mode
+    this.nlink = nlink
+    this.size = size
+    this.mtimeMs = mtimeMs
+    this.ctimeMs = ctimeMs
+    this.mtimeNs = mtimeNs
+    this.ctimeNs = ctimeNs
+  }
 
   isFile(): boolean {
     return this.kind === 'file'

@@ -22,14 +22,16 @@ export const textsOf = ({ content }: Submission): string[] =>
   decodeRequestBatch(content).messages.map((message) => Buffer.from(message).toString())
 
 export class PaperNodes {
+  readonly network: PaperNetwork
+  private readonly contract
   /** The messages of each batch that has run. */
   readonly executed: string[][] = []
   readonly #ran = new Map<string, Ran>()
 
-  constructor(
-    readonly network = new PaperNetwork(),
-    private readonly contract = shout
-  ) {}
+  constructor(network = new PaperNetwork(), contract = shout) {
+    this.network = network
+    this.contract = contract
+  }
 
   /** What an honest node does. */
   readonly run = async (submission: Submission): Promise<Answered> => {

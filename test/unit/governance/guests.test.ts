@@ -27,6 +27,7 @@ afterEach(() => void vi.useRealTimers())
 
 /** A closed node with its real parts. Its requests reach the other nodes that are up. */
 class Node {
+  private readonly up: Set<Node>
   readonly key = newKey()
   readonly handlers = new Map<string, Handler>()
   readonly #metas = new Map<string, Uint8Array>()
@@ -47,7 +48,9 @@ class Node {
   invitations!: Invitations
   #life = new AbortController()
 
-  constructor(private readonly up: Set<Node>) {}
+  constructor(up: Set<Node>) {
+    this.up = up
+  }
 
   async start(isClosed = true): Promise<void> {
     this.stop()

@@ -8,13 +8,15 @@ import { Counts } from '../collections/index.ts'
  * capacity, and n busy origins settle at leaving 1 / (n + 1) of it free.
  */
 export class OriginShares {
+  readonly capacity: () => number
+  readonly factor: number
   readonly held = new Counts<string>()
   #total = 0
 
-  constructor(
-    readonly capacity: () => number,
-    readonly factor = 1
-  ) {}
+  constructor(capacity: () => number, factor = 1) {
+    this.capacity = capacity
+    this.factor = factor
+  }
 
   /** How far the origin is below its bound, once it has taken `more`. */
   headroom(origin: string, more = 0): number {

@@ -13,12 +13,16 @@ export const travelMsOf = (bytes: number): number => bytes / LEAST_BYTES_PER_MS
 
 /** The time that a transfer has earned by moving bytes. The cap keeps a quick start from paying for a long stall. */
 export class TimeCredit {
+  private readonly capMs: number
+  untilMs
+  private readonly bytesPerMs: number
+
   /** @param untilMs when the credit runs out, on the caller's clock */
-  constructor(
-    private readonly capMs: number,
-    public untilMs = Number.NEGATIVE_INFINITY,
-    private readonly bytesPerMs = LEAST_BYTES_PER_MS
-  ) {}
+  constructor(capMs: number, untilMs = Number.NEGATIVE_INFINITY, bytesPerMs = LEAST_BYTES_PER_MS) {
+    this.capMs = capMs
+    this.untilMs = untilMs
+    this.bytesPerMs = bytesPerMs
+  }
 
   earn(bytes: number, nowMs: number): void {
     this.untilMs = Math.min(Math.max(this.untilMs, nowMs) + bytes / this.bytesPerMs, nowMs + this.capMs)

@@ -98,6 +98,12 @@ interface Participant {
 
 /** Runs a contract from its initial state in one world, or in two that share a party line. */
 export class Lab {
+  readonly subject: Subject | StoredSubject
+  readonly dir: string
+  /** Each round of a check has other random bytes. */
+  readonly round: number
+  readonly signal: AbortSignal
+  readonly progress: Progress
   readonly validators = [keysOf('node 0'), keysOf('node 1')] as const
   /** This is known after the first experiment. */
   sandbox: SandboxFact | null = null
@@ -110,13 +116,18 @@ export class Lab {
   #step!: Step
 
   constructor(
-    readonly subject: Subject | StoredSubject,
-    readonly dir: string,
-    /** Each round of a check has other random bytes. */
-    readonly round: number,
-    readonly signal: AbortSignal,
-    readonly progress = new Progress()
-  ) {}
+    subject: Subject | StoredSubject,
+    dir: string,
+    round: number,
+    signal: AbortSignal,
+    progress = new Progress()
+  ) {
+    this.subject = subject
+    this.dir = dir
+    this.round = round
+    this.signal = signal
+    this.progress = progress
+  }
 
   /** A lab like this one for another program. */
   for(subject: Subject | StoredSubject): Lab {

@@ -11,12 +11,15 @@ export interface Activity {
 }
 
 export class Progress {
+  private readonly onBegin: () => void
   activity: Activity = { step: 0, steps: 0, about: 'preparing the program', done: 0, total: null }
   /** How often a web server has been started, for ledgers and for reads. */
   starts = 0
 
   /** @param onBegin hears of each new activity */
-  constructor(private readonly onBegin: () => void = () => {}) {}
+  constructor(onBegin: () => void = () => {}) {
+    this.onBegin = onBegin
+  }
 
   /** The activities that follow belong to this step. */
   enter(step: number, steps: number): void {

@@ -29,13 +29,16 @@ async function move(from: string, to: string): Promise<void> {
 }
 
 export class SpareCopies {
+  private readonly folder: string
   /** The files that the spare copies hold. Most settings do not change them. */
   #files: Installable['files'] = []
   readonly #spare: string[] = []
   #count = 0
 
   /** @param folder holds the copies, on the file system of the node directories */
-  constructor(private readonly folder: string) {}
+  constructor(folder: string) {
+    this.folder = folder
+  }
 
   lendTo({ files, installProgram, installState }: Installable): Required<Pick<Subject, 'install' | 'giveBack'>> {
     const names = new Set(files.map(({ path }) => path.split('/')[1]))

@@ -26,16 +26,19 @@ export const copyUse = ({ dir }: NodeConfig): DiskUse => temporaryUse('a copy of
 
 /** A copy of a node directory, whose state and program can be set back. It never writes to the original. */
 export class DirectoryCopy {
+  readonly config: NodeConfig
+  readonly dir: string
+  readonly signal: AbortSignal
   /** The root of the state that the next execution builds on; null while there is no state. */
   root: Hash | null = null
   #copiedBytes = 0
   #open: { node: ScratchNode; program: Hash | undefined | null; intercept: Intercept | undefined } | null = null
 
-  constructor(
-    readonly config: NodeConfig,
-    readonly dir: string,
-    readonly signal: AbortSignal
-  ) {}
+  constructor(config: NodeConfig, dir: string, signal: AbortSignal) {
+    this.config = config
+    this.dir = dir
+    this.signal = signal
+  }
 
   /** Copies the files beside the state as they are today. Scripts and libraries may be among them. */
   async copyPrivateFiles(): Promise<void> {

@@ -18,6 +18,8 @@ import type { AgreedLedger } from './ledgers.ts'
 const UNRECORDED_LEDGERS_MAX = 4
 
 export class ServerStarts {
+  private readonly config: NodeConfig
+  private readonly unrecorded: ReadonlySet<number>
   /** True if the last run's server was started for the same ledger as on the nodes, and has had the same requests. */
   isInStep = false
   readonly #headers = new Map<number, LedgerHeader>()
@@ -36,10 +38,10 @@ export class ServerStarts {
   #served: number[] = []
 
   /** @param unrecorded the ledgers before which the server is restarted, although none records that */
-  constructor(
-    private readonly config: NodeConfig,
-    private readonly unrecorded: ReadonlySet<number>
-  ) {}
+  constructor(config: NodeConfig, unrecorded: ReadonlySet<number>) {
+    this.config = config
+    this.unrecorded = unrecorded
+  }
 
   /** Called for each ledger before it is judged. Returns true if a server runs it, whose memory it can change. */
   async begin({ ledger, previous, config, isSkipped }: AgreedLedger): Promise<boolean> {

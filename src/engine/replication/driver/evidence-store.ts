@@ -55,6 +55,9 @@ export interface EvidenceChain {
 }
 
 export class EvidenceStore {
+  private readonly dir: string | undefined
+  private readonly log: Logger
+  private readonly chain: EvidenceChain | undefined
   /** By file name. A dismissed entry stays, so that a repeat of its messages is not reported again. */
   readonly #entries = new Map<string, Entry>()
 
@@ -62,11 +65,10 @@ export class EvidenceStore {
    * @param dir without it, evidence is kept only in memory
    * @param chain without it, nothing is excused
    */
-  constructor(
-    private readonly dir: string | undefined,
-    private readonly log: Logger,
-    private readonly chain?: EvidenceChain
-  ) {
+  constructor(dir: string | undefined, log: Logger, chain?: EvidenceChain) {
+    this.dir = dir
+    this.log = log
+    this.chain = chain
     if (dir === undefined) return
     try {
       for (const name of readdirSync(dir)) {

@@ -40,6 +40,7 @@ export interface LedgerBackfillOptions {
 }
 
 export class LedgerBackfill {
+  private readonly options: LedgerBackfillOptions
   readonly #demotions = new Demotions()
   #fetch: Fetch | null = null
   #fetches = 0
@@ -51,7 +52,9 @@ export class LedgerBackfill {
   #paces: { atMs: number; first: number }[] = []
   #leftByTime = Number.POSITIVE_INFINITY
 
-  constructor(private readonly options: LedgerBackfillOptions) {}
+  constructor(options: LedgerBackfillOptions) {
+    this.options = options
+  }
 
   /** Null unless ledgers are awaited. */
   get status(): LedgerBackfillStatus | null {

@@ -17,9 +17,12 @@ interface Sources {
 }
 
 export class ProposalTime {
+  private readonly sources: Sources
   #closedMs = performance.now()
 
-  constructor(private readonly sources: Sources) {}
+  constructor(sources: Sources) {
+    this.sources = sources
+  }
 
   ledgerClosed(): void {
     this.#closedMs = performance.now()

@@ -7,10 +7,13 @@ import type { AgreedState } from '../execution/agreed-state.ts'
 import { ReplicaPool } from './replica-pool.ts'
 
 export class Leases {
+  private readonly options: { state: StateStore; agreedState: AgreedState; log: Logger }
   #readers: StateReaders | undefined
   #pool: ReplicaPool | undefined
 
-  constructor(private readonly options: { state: StateStore; agreedState: AgreedState; log: Logger }) {}
+  constructor(options: { state: StateStore; agreedState: AgreedState; log: Logger }) {
+    this.options = options
+  }
 
   attach(readers: StateReaders): void {
     this.options.agreedState.onAdvance = readers.onAdvance

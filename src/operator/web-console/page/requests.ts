@@ -6,13 +6,14 @@ const QUERY_PATH = 'v1/state/query'
 
 /** The status is 0 when the node did not answer. */
 export class CallError extends Error {
-  constructor(
-    readonly status: number,
-    message: string,
-    /** True if the same call may succeed in a moment. */
-    readonly isTransient = status === 0 || status >= 500
-  ) {
+  readonly status: number
+  /** True if the same call may succeed in a moment. */
+  readonly isTransient
+
+  constructor(status: number, message: string, isTransient = status === 0 || status >= 500) {
     super(message)
+    this.status = status
+    this.isTransient = isTransient
   }
 }
 

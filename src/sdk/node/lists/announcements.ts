@@ -53,12 +53,15 @@ function addKeys(sets: Map<string, Set<string>>, name: string, keys: Iterable<st
 }
 
 export class Announcements {
+  private readonly outputs: Outputs
   readonly #batches: Batch[] = []
   /** The batches of the running request, by list. */
   readonly #open = new Map<string, Batch>()
   #programBytes = 0
 
-  constructor(private readonly outputs: Outputs) {}
+  constructor(outputs: Outputs) {
+    this.outputs = outputs
+  }
 
   /** False once further jobs should wait for the next ledger, so that programs get all their rows. */
   get hasRoom(): boolean {

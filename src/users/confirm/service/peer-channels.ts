@@ -51,14 +51,16 @@ const isQuery = (entry: Entry): entry is ConfirmQuery => 'question' in entry
 const sizeOf = (entry: Entry): number => ENTRY_BYTES + ((isQuery(entry) ? entry.question : entry.answer)?.length ?? 0)
 
 export class PeerChannels {
+  private readonly options: PeerChannelsOptions
+  private readonly signer: Pick<AnswerSigner, 'answer' | 'pace'>
   readonly #channels = new Map<PublicKey, Channel>()
   readonly #observersBacklog = { bytes: 0 }
   #nextId = 0
 
-  constructor(
-    private readonly options: PeerChannelsOptions,
-    private readonly signer: Pick<AnswerSigner, 'answer' | 'pace'>
-  ) {}
+  constructor(options: PeerChannelsOptions, signer: Pick<AnswerSigner, 'answer' | 'pace'>) {
+    this.options = options
+    this.signer = signer
+  }
 
   async serve(): Promise<void> {
     await this.options.network.handle(SERVICE, 1, { maxRequestBytes: 1 }, ([kind], peer, signal) => {

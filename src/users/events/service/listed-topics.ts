@@ -28,12 +28,14 @@ interface Reading {
 }
 
 export class ListedTopics {
+  private readonly options: ListedTopicsOptions
+  private readonly onRead: () => void
   #latest: Reading | null = null
 
-  constructor(
-    private readonly options: ListedTopicsOptions,
-    private readonly onRead: () => void
-  ) {}
+  constructor(options: ListedTopicsOptions, onRead: () => void) {
+    this.options = options
+    this.onRead = onRead
+  }
 
   /** Null while the list is being read, or cannot be. */
   get current(): PublicTopics | null {

@@ -55,6 +55,8 @@ const hasCode = (error: unknown, code: string): boolean => error instanceof Http
 
 /** Every asynchronous method rejects with an HttpError. */
 export class HttpCalls {
+  private readonly node: ApiNode
+  private readonly integrations: IntegrationRequests | undefined
   /**
    * For each address, an anonymous user whose secret key was discarded. The read queue schedules by user, and thus
    * serves addresses round-robin.
@@ -62,10 +64,10 @@ export class HttpCalls {
   readonly #anonymousUsers = new BoundedMap<string, PublicKey>(REMEMBERED)
   readonly #seenSignatures = new BoundedMap<string, true>(REMEMBERED)
 
-  constructor(
-    private readonly node: ApiNode,
-    private readonly integrations?: IntegrationRequests
-  ) {}
+  constructor(node: ApiNode, integrations?: IntegrationRequests) {
+    this.node = node
+    this.integrations = integrations
+  }
 
   /**
    * Runs one message of the caller's integration, or else of a one-time user. The response gets the headers

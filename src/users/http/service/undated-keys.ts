@@ -63,6 +63,9 @@ export interface RememberedKeys {
 
 /** Reads the stored ledgers only when a caller brings such a key, so other networks pay nothing. */
 export class UndatedKeys {
+  private readonly ledgers: SearchedLedgers
+  private readonly limits
+  private readonly keys: RememberedKeys
   readonly #expiries: BoundedMap<string, number>
   /** The newest ledger that has been read. */
   #read = { seq: -1, timeMs: 0 }
@@ -73,10 +76,13 @@ export class UndatedKeys {
   #isStale = false
 
   constructor(
-    private readonly ledgers: SearchedLedgers,
-    private readonly limits = UNDATED_KEYS,
-    private readonly keys: RememberedKeys = { in: undatedBatchesIn, sinceMs: () => 0 }
+    ledgers: SearchedLedgers,
+    limits = UNDATED_KEYS,
+    keys: RememberedKeys = { in: undatedBatchesIn, sinceMs: () => 0 }
   ) {
+    this.ledgers = ledgers
+    this.limits = limits
+    this.keys = keys
     this.#expiries = new BoundedMap(limits.count)
   }
 

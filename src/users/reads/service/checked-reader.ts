@@ -26,6 +26,9 @@ export const readsCanRemember = (settings: readonly string[] = []): boolean =>
   settings.includes('resident=true') && !settings.some((setting) => setting.startsWith('adapter='))
 
 export class CheckedReader implements Reader {
+  private readonly runners: [running: Reader, restarted: Reader]
+  private readonly settings: readonly string[] | undefined
+  private readonly onStale: (difference: Difference, execution: Execution) => void
   #firstRoot: Hash | undefined
   #hasSeenChange = false
   #reportedRoot: Hash | undefined
@@ -36,10 +39,14 @@ export class CheckedReader implements Reader {
    * @param onStale called at most once for each state
    */
   constructor(
-    private readonly runners: [running: Reader, restarted: Reader],
-    private readonly settings: readonly string[] | undefined,
-    private readonly onStale: (difference: Difference, execution: Execution) => void
-  ) {}
+    runners: [running: Reader, restarted: Reader],
+    settings: readonly string[] | undefined,
+    onStale: (difference: Difference, execution: Execution) => void
+  ) {
+    this.runners = runners
+    this.settings = settings
+    this.onStale = onStale
+  }
 
   async start(): Promise<void> {
     for (const runner of this.runners) await runner.start()

@@ -10,14 +10,16 @@ import type { CutOff } from '../types.ts'
 const POLL_MS = 100
 
 export class CutOffGate {
+  private readonly find: () => CutOff | null
+  private readonly wake: () => void
   #first: { seq: number; atMs: number } | null = null
   #poll: NodeJS.Timeout | undefined
 
   /** @param wake makes the waiting reads call `check` again */
-  constructor(
-    private readonly find: () => CutOff | null,
-    private readonly wake: () => void
-  ) {}
+  constructor(find: () => CutOff | null, wake: () => void) {
+    this.find = find
+    this.wake = wake
+  }
 
   /** Returns why a read cannot run now, or null. */
   check(): string | null {

@@ -33,17 +33,22 @@ export type SearchedLedgers = Pick<SharedLedgers, 'first' | 'tip' | 'header' | '
 const UNKNOWN: FinalBatchStatus = { status: 'unknown' }
 
 export class OldBatches {
+  private readonly options: {
+    ledgers: SearchedLedgers & Pick<SharedLedgers, 'older'>
+    signal: AbortSignal
+    log: Logger
+  }
   readonly #found = new BoundedMap<string, FinalBatchStatus>(SEARCH_LIMITS.remembered)
   readonly #times = new PeerTimes({ most: SEARCH_LIMITS.share }, SEARCH_LIMITS.burstMs, SEARCH_LIMITS.origins)
   readonly #searching = new Set<string>()
 
-  constructor(
-    private readonly options: {
-      ledgers: SearchedLedgers & Pick<SharedLedgers, 'older'>
-      signal: AbortSignal
-      log: Logger
-    }
-  ) {}
+  constructor(options: {
+    ledgers: SearchedLedgers & Pick<SharedLedgers, 'older'>
+    signal: AbortSignal
+    log: Logger
+  }) {
+    this.options = options
+  }
 
   /** A search outlasts its caller, who then finds the result when it asks again. It never rejects. */
   async find(id: Hash, expiryMs: number, address: string): Promise<FinalBatchStatus | 'busy' | 'awaited'> {

@@ -27,11 +27,15 @@ export const isTooOldToTell = (outcome: Outcome): boolean =>
   outcome.status === 'unknown' && outcome.code === 'forgotten' && outcome.seq === undefined
 
 export class Outcomes {
-  constructor(
-    private readonly service: RequestService,
-    private readonly engine: Pick<Engine, 'findBatch'>,
-    private readonly old: Pick<OldBatches, 'find'>
-  ) {}
+  private readonly service: RequestService
+  private readonly engine: Pick<Engine, 'findBatch'>
+  private readonly old: Pick<OldBatches, 'find'>
+
+  constructor(service: RequestService, engine: Pick<Engine, 'findBatch'>, old: Pick<OldBatches, 'find'>) {
+    this.service = service
+    this.engine = engine
+    this.old = old
+  }
 
   async search(submission: Submission): Promise<Outcome> {
     const { id, batch } = openBatch(submission.user, submission.content, submission.signature)

@@ -26,15 +26,17 @@ interface Waiting {
 }
 
 export class VerifyAhead implements Requests {
+  private readonly requests: Requests
+  private readonly thread: Pick<VerifierThread, 'isUsable' | 'verify'>
   readonly #waiting = new Set<Waiting>()
   #unsent: Waiting[] = []
   #streak = 0
   #lastMs = Number.NEGATIVE_INFINITY
 
-  constructor(
-    private readonly requests: Requests,
-    private readonly thread: Pick<VerifierThread, 'isUsable' | 'verify'>
-  ) {}
+  constructor(requests: Requests, thread: Pick<VerifierThread, 'isUsable' | 'verify'>) {
+    this.requests = requests
+    this.thread = thread
+  }
 
   submit(submission: Submission): Promise<Outcome> {
     // This node has signed it, and no earlier batch of its user can wait here.

@@ -45,16 +45,17 @@ interface Link {
 }
 
 export class Partners {
+  private readonly options: PartnersOptions
+  private readonly host: { report(partner: PublicKey): Shared; onNews(): void }
   readonly #links = new Map<PublicKey, Link>()
   readonly #times: typeof FAILOVER
   #version = Date.now()
   /** The polls that wait for a change. */
   readonly #held = new Set<AbortController>()
 
-  constructor(
-    private readonly options: PartnersOptions,
-    private readonly host: { report(partner: PublicKey): Shared; onNews(): void }
-  ) {
+  constructor(options: PartnersOptions, host: { report(partner: PublicKey): Shared; onNews(): void }) {
+    this.options = options
+    this.host = host
     this.#times = options.failover ?? FAILOVER
   }
 

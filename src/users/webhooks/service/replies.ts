@@ -75,6 +75,7 @@ const isRefusal = (answer: RequestAnswer | null | undefined): answer is RequestA
 const failure = (code: string, reason: string): DeliveryError => new DeliveryError(`reply_${code}`, reason)
 
 export class Replies implements Replier {
+  private readonly options: RepliesOptions
   readonly #signer: Signer
   /** The replies to the current event and to later ones, by nonce, in the ledgers that have been read. */
   readonly #taken = new Map<string, Taken[]>()
@@ -84,10 +85,8 @@ export class Replies implements Replier {
   #spent = { nonce: '', slots: new Set<number>() }
 
   /** @param seed the user's, in hex */
-  constructor(
-    seed: string,
-    private readonly options: RepliesOptions
-  ) {
+  constructor(seed: string, options: RepliesOptions) {
+    this.options = options
     this.#signer = new Signer(Buffer.from(seed, 'hex'))
   }
 

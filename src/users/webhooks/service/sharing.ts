@@ -19,6 +19,8 @@ const hashOf = (value: unknown): string => hash('sha256', JSON.stringify(value))
 const digestOf = ({ tokenHash, changedMs }: Integration): string => hashOf([tokenHash, changedMs])
 
 export class Sharing {
+  private readonly options: SharingOptions
+  private readonly senders: ReadonlyMap<PublicKey, Sender>
   readonly partners: Partners
   readonly #roles = new WeakMap<Sender, { role: Role; sinceMs: number }>()
   /** These senders finish their attempt, and begin no other. Their role stays until then. */
@@ -26,11 +28,9 @@ export class Sharing {
   #isRunning = false
 
   /** @param onNews must call `review` soon, in turn with other changes of the senders */
-  constructor(
-    private readonly options: SharingOptions,
-    private readonly senders: ReadonlyMap<PublicKey, Sender>,
-    onNews: () => void
-  ) {
+  constructor(options: SharingOptions, senders: ReadonlyMap<PublicKey, Sender>, onNews: () => void) {
+    this.options = options
+    this.senders = senders
     this.partners = new Partners(options, { report: (partner) => this.#report(partner), onNews })
   }
 

@@ -68,6 +68,7 @@ export interface WebhooksOptions extends RepliesOptions, SharingOptions, Pick<Se
 const hasWebhook = (integration: Integration): integration is WebhookIntegration => integration.webhook !== undefined
 
 export class Webhooks {
+  private readonly options: WebhooksOptions & Pick<SenderOptions, 'restoredMs'>
   readonly #senders = new Map<PublicKey, Sender>()
   readonly #sharing: Sharing
   /** The ledger of each stored cursor. */
@@ -85,7 +86,8 @@ export class Webhooks {
   #isRunning = false
   #unsubscribe = (): void => {}
 
-  private constructor(private readonly options: WebhooksOptions & Pick<SenderOptions, 'restoredMs'>) {
+  private constructor(options: WebhooksOptions & Pick<SenderOptions, 'restoredMs'>) {
+    this.options = options
     this.#sharing = new Sharing(options, this.#senders, () =>
       this.#later(async () => {
         if (await this.#sharing.review()) this.#saveSoon()

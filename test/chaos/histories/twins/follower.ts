@@ -7,6 +7,8 @@ import { FORGED } from './lies.ts'
 import type { Stream } from './stream-model.ts'
 
 export class Follower {
+  readonly caller: LibraryCaller
+  private readonly now: () => number
   readonly streams: Stream[] = []
   /** The model checks each snapshot like a read. */
   readonly snapshots: Call[] = []
@@ -15,10 +17,9 @@ export class Follower {
   readonly #positions = new Map<string, number>()
   #count = 0
 
-  constructor(
-    readonly caller: LibraryCaller,
-    private readonly now: () => number
-  ) {
+  constructor(caller: LibraryCaller, now: () => number) {
+    this.caller = caller
+    this.now = now
     const hear = (text: string): void => {
       if (text.includes(FORGED)) this.findings.push({ rule: 'forged message', words: `${caller.name} got ${text}` })
     }

@@ -12,15 +12,18 @@ import type { Random } from '../../../sim/random.ts'
 import { alterText } from './lies.ts'
 
 export class Forger {
+  private readonly signer: Signer
+  private readonly network: string
+  private readonly config: Statement['config']
   /** How often honest signatures have fitted this class's idea of what is signed. Otherwise its forgeries test nothing. */
   understood = 0
   forged = 0
 
-  constructor(
-    private readonly signer: Signer,
-    private readonly network: string,
-    private readonly config: Statement['config']
-  ) {}
+  constructor(signer: Signer, network: string, config: Statement['config']) {
+    this.signer = signer
+    this.network = network
+    this.config = config
+  }
 
   /** @param call the body of a call `confirm` @param reply the body of its true answer */
   forge(call: Buffer, reply: Buffer, random: Random): { name: string; reply: Buffer } {

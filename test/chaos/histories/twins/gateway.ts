@@ -41,13 +41,16 @@ export interface Liar {
 }
 
 export class Gateway {
+  private readonly server: WebSocketServer
   /** While this is null, the gateway is honest. */
   liar: Liar | null = null
   /** Earlier messages of all connections, for replays. */
   readonly remembered = new Map<Kind, Buffer[]>()
   #isUp = true
 
-  private constructor(private readonly server: WebSocketServer) {}
+  private constructor(server: WebSocketServer) {
+    this.server = server
+  }
 
   static async start(nodeUrl: string): Promise<Gateway> {
     const server = new WebSocketServer({ host: HOST, port: 0, verifyClient: (): boolean => gateway.#isUp })
@@ -73,16 +76,16 @@ export class Gateway {
 }
 
 class Connection {
+  private readonly gateway: Gateway
+  private readonly user: WebSocket
   #tags: { readTag?: string; callTag?: string } | null = null
   readonly #calls = new Map<number, { kind: Kind; call: Buffer }>()
   /** The share of each kind of message that this connection lies about. */
   readonly #rates = new Map<Kind, number>()
 
-  constructor(
-    private readonly gateway: Gateway,
-    private readonly user: WebSocket,
-    node: WebSocket
-  ) {
+  constructor(gateway: Gateway, user: WebSocket, node: WebSocket) {
+    this.gateway = gateway
+    this.user = user
     user.on('message', (data: Buffer, binary) => node.send(this.#fromUser(data), { binary }))
     node.on('message', (data: Buffer, isBinary) => this.#fromNode(this.#parse(data, isBinary)))
     user.on('error', () => {}).on('close', () => node.terminate())

@@ -51,6 +51,9 @@ const LIES_MIN = 150
 const LOOK = 'look probe 0 1'
 
 export class TwinsRun implements Run {
+  private readonly options: HistoryOptions
+  private readonly network: ChaosNetwork
+  private readonly build: Build
   readonly timeline: Timeline
   readonly histories: History[] = []
   readonly findings: Finding[] = []
@@ -69,11 +72,10 @@ export class TwinsRun implements Run {
   #networkId = ''
   #lies = 0
 
-  constructor(
-    private readonly options: HistoryOptions,
-    private readonly network: ChaosNetwork,
-    private readonly build: Build
-  ) {
+  constructor(options: HistoryOptions, network: ChaosNetwork, build: Build) {
+    this.options = options
+    this.network = network
+    this.build = build
     this.timeline = new Timeline(options.onLine)
     this.#watch = new Watch(network, this.timeline)
     this.#watch.excused.set(network.node(TWINS[0]).publicKey, Infinity)

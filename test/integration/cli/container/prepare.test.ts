@@ -17,6 +17,7 @@ const [FOUNDER, ...OTHERS] = NAMES as [string, ...string[]]
 
 /** Containers with real volumes. Their nodes do not run: a prepared one counts as started, and as having voted. */
 class Containers {
+  readonly root: string
   readonly running = new Set<string>()
   /** Each start on a new directory. `votesAtOnce` is false if the node takes its journal for lost. */
   readonly firstStarts: { name: string; key: string; founded: boolean; votesAtOnce: boolean }[] = []
@@ -25,7 +26,9 @@ class Containers {
   steps = 0
   readonly #made = new Map<string, { founded: boolean; votesAtOnce: boolean }>()
 
-  private constructor(readonly root: string) {}
+  private constructor(root: string) {
+    this.root = root
+  }
 
   static async make(): Promise<Containers> {
     const root = await mkdtemp(join(quickDir(), 'hp-containers-'))

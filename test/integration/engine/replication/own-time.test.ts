@@ -25,6 +25,7 @@ interface Sent {
  * a ledger holds four times this node's proposal. Counts and rates are those of the whole network.
  */
 class Model {
+  speed: Speed
   nowMs = 0
   refused = 0
   readonly sent: Sent[] = []
@@ -39,10 +40,8 @@ class Model {
   readonly #waiting = new Map<string, { charge: Charge; sent: Sent }>()
   #made = 0
 
-  constructor(
-    public speed: Speed,
-    execTimeoutMs = 30_000
-  ) {
+  constructor(speed: Speed, execTimeoutMs = 30_000) {
+    this.speed = speed
     this.#pending.time.configure({ unl: ['a', 'b', 'c', 'd'], execTimeoutMs, minRoundtimeMs: 0 })
   }
 

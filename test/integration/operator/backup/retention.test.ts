@@ -53,6 +53,7 @@ interface Made {
 
 /** A node with its folder of backups, and the place to which it copies them. */
 class Site {
+  readonly kind: (typeof KINDS)[number]
   readonly root = fs.mkdtempSync(join(quickDir(), 'hp-retention-'))
   readonly folder = join(this.root, 'backups')
   readonly far = join(this.root, 'far')
@@ -74,7 +75,9 @@ class Site {
   readonly #snapshots = new Map<string, Snapshot>()
   #genesis: Genesis | undefined
 
-  constructor(readonly kind: (typeof KINDS)[number]) {}
+  constructor(kind: (typeof KINDS)[number]) {
+    this.kind = kind
+  }
 
   async create(stateBytes = 10): Promise<this> {
     for (const path of [this.folder, this.far]) fs.mkdirSync(path)

@@ -25,6 +25,7 @@ import { PaperNetwork, signersOf } from '../requests/rig.ts'
 export type Cheat = (call: Call, body: Buffer, ask: (body: Buffer) => Promise<Buffer>) => unknown
 
 export class Validator {
+  readonly signer: Signer
   readonly events: ReturnType<typeof startNode>
   readonly calls: ConfirmCalls
   readonly reads: Reads & { arrived(): void }
@@ -36,11 +37,8 @@ export class Validator {
   toldId = ''
   contract = (text: string, seq: number): string | Promise<string> => `${text} at ${seq}`
 
-  constructor(
-    readonly signer: Signer,
-    site: Site,
-    ledgers: string[]
-  ) {
+  constructor(signer: Signer, site: Site, ledgers: string[]) {
+    this.signer = signer
     this.events = startNode(new MemoryArchive([...ledgers]), { findLag: () => (this.isBehind ? 'it lags' : null) })
     const { network } = site
     const { hub, log } = this.events
@@ -107,15 +105,14 @@ export class Validator {
 }
 
 export class Site {
+  readonly network: PaperNetwork
   readonly validators: Validator[]
   readonly keys: string[]
   readonly paper: PaperNodes
 
   /** @param ledgers the events of the stored ledgers, from the genesis on */
-  constructor(
-    readonly network = new PaperNetwork(),
-    ledgers = ['', '']
-  ) {
+  constructor(network = new PaperNetwork(), ledgers = ['', '']) {
+    this.network = network
     this.paper = new PaperNodes(network)
     this.validators = signersOf(network.config).map((signer) => new Validator(signer, this, ledgers))
     this.keys = this.validators.map(({ signer }) => signer.publicKey)

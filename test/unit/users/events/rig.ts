@@ -30,6 +30,7 @@ export const timeOf = (seq: number): number => 1000 * seq
 
 /** Holds the lines of each ledger's events, by number. */
 export class MemoryArchive implements EventArchive {
+  readonly ledgers: string[]
   firstSeq = 1
   awaitsOlder = (): boolean => false
   awaitsOutputs = (): boolean => false
@@ -41,7 +42,9 @@ export class MemoryArchive implements EventArchive {
   readonly lacking = new Set<number>()
   readonly atPeers = new Set<number>()
 
-  constructor(readonly ledgers: string[] = ['']) {}
+  constructor(ledgers: string[] = ['']) {
+    this.ledgers = ledgers
+  }
 
   first(): number {
     return this.firstSeq

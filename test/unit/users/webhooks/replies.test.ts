@@ -38,13 +38,16 @@ function randomOf(seed: number): () => number {
 }
 
 class Chain {
+  private readonly random: () => number
   readonly ledgers: Ledger[] = [0, 1, 2, 3].map((seq) => ({ timeMs: START_MS + seq, inputs: [], fate: 'ok' }))
   /** The ids of the events whose replies have taken effect. */
   readonly effects: string[] = []
   readonly #takenIn = new Map<string, number>()
   readonly #waiting: BatchInput[] = []
 
-  constructor(private readonly random: () => number) {}
+  constructor(random: () => number) {
+    this.random = random
+  }
 
   get timeMs(): number {
     return (this.ledgers.at(-1) as Ledger).timeMs

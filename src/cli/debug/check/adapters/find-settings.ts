@@ -85,6 +85,9 @@ function candidateOf(needs: Need[], subject: Subject): Candidate {
 }
 
 export class SettingsSearch {
+  private readonly project: AdaptedProject
+  private readonly inputs: readonly Uint8Array[]
+  private readonly run: Run
   #current: Candidate
   #changes = 0
   readonly #tried = new Set<string>()
@@ -97,11 +100,10 @@ export class SettingsSearch {
   #databaseLogs: string[] = []
 
   /** @param inputs whole messages */
-  constructor(
-    private readonly project: AdaptedProject,
-    private readonly inputs: readonly Uint8Array[],
-    private readonly run: Run
-  ) {
+  constructor(project: AdaptedProject, inputs: readonly Uint8Array[], run: Run) {
+    this.project = project
+    this.inputs = inputs
+    this.run = run
     this.#current = candidateOf([], project.subject)
   }
 

@@ -15,15 +15,18 @@ type Content = Omit<Step, 'seq' | 'lcl' | 'secret' | 'timeMs'>
 const GROWTH = { ledgersInRound: 2, ms: 20_000 }
 
 export class ServerPlan {
+  private readonly visits: Visits
+  private readonly agreed: readonly number[]
+  private readonly rounds: number
   /** Reads that differ between the machines. They are left out, and their ledgers stay, so the others keep their numbers. */
   readonly dropped = new Set<number>()
 
   /** @param agreed the inputs that a node sends through a ledger */
-  constructor(
-    private readonly visits: Visits,
-    private readonly agreed: readonly number[],
-    private readonly rounds: number
-  ) {}
+  constructor(visits: Visits, agreed: readonly number[], rounds: number) {
+    this.visits = visits
+    this.agreed = agreed
+    this.rounds = rounds
+  }
 
   /** The number of ledgers, if each round takes one. */
   get length(): number {

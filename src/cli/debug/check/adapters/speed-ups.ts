@@ -79,14 +79,15 @@ const hasStarted = (answer: Answer | undefined): boolean => Boolean(answer?.cost
 
 /** Each method returns a speed-up, or the reason against it. */
 class Trials {
+  private readonly visits: Visits
+  private readonly safe: Answer[]
   /** The options that have passed, and their visit. */
   #options: Options = {}
   #last: Answer[]
 
-  constructor(
-    private readonly visits: Visits,
-    private readonly safe: Answer[]
-  ) {
+  constructor(visits: Visits, safe: Answer[]) {
+    this.visits = visits
+    this.safe = safe
     this.#last = safe
   }
 

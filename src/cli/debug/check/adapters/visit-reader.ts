@@ -27,15 +27,16 @@ export interface ReadAnswer extends HttpResponse {
 }
 
 export class VisitReader {
+  private readonly bench: Bench
+  private readonly lab: Pick<Lab, 'signal' | 'progress'>
   readonly #replica: Replica
   readonly #runner: ContractRunner
   readonly #logDir: string
   #printed = ''
 
-  constructor(
-    private readonly bench: Bench,
-    private readonly lab: Pick<Lab, 'signal' | 'progress'>
-  ) {
+  constructor(bench: Bench, lab: Pick<Lab, 'signal' | 'progress'>) {
+    this.bench = bench
+    this.lab = lab
     const { state, runner, config, dir } = bench.node
     this.#replica = new Replica(state, { name: '1', isWritable: !runner.sandbox.active, log })
     this.#logDir = join(contractPaths(dir).readLogs, '1')

@@ -117,6 +117,8 @@ export const isSameGap = (one: Gap, other: Gap): boolean =>
   one.at === other.at && one.missing.some((word) => other.missing.includes(word))
 
 export class Visits {
+  readonly lab: Lab
+  readonly inputs: readonly Uint8Array[]
   /**
    * A first user sends all inputs, and then the safe ones again, which shows what the later inputs have changed. A second
    * user, without the first one's cookies, looks at the same pages and then sends all inputs too.
@@ -139,10 +141,9 @@ export class Visits {
   /** For each input, the words of its answers that depend on chance or the time. */
   readonly #unstable = new Map<number, Set<string>>()
 
-  constructor(
-    readonly lab: Lab,
-    readonly inputs: readonly Uint8Array[]
-  ) {
+  constructor(lab: Lab, inputs: readonly Uint8Array[]) {
+    this.lab = lab
+    this.inputs = inputs
     this.options = adaptedCommandOf(lab.subject)?.options ?? {}
     const all = inputs.flatMap((bytes, input) => {
       const request = requestOf(bytes)

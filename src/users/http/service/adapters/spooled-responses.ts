@@ -15,11 +15,14 @@ import { type FileBody, readPieces, type SpoolDisk } from '../../../integrations
 const HELD_BYTES_MAX = { all: 16 * SPOOL_BYTES_MAX, address: 4 * SPOOL_BYTES_MAX }
 
 export class SpooledResponses {
+  private readonly disk: SpoolDisk
   readonly #heldBy = new Counts<string>()
   #held = 0
 
   /** @param disk its folder holds those of all readers */
-  constructor(private readonly disk: SpoolDisk) {}
+  constructor(disk: SpoolDisk) {
+    this.disk = disk
+  }
 
   /** Runs `send` with the file whose name ends the reference to a response's next part. Returns false if there is none, or no room to keep it. */
   async use(nextPart: string, address: string, send: (body: FileBody) => Promise<void>): Promise<boolean> {

@@ -78,15 +78,16 @@ export function sendUpload(parts: AdapterParts, call: Call): Promise<void> {
 }
 
 class BodyUpload {
+  private readonly parts: AdapterParts
+  private readonly call: Call
   readonly #callersKey: RetryKey | undefined
   /** The text from which the one-time user is derived. */
   readonly #keyText: string
   #lastExpiryMs = 0
 
-  constructor(
-    private readonly parts: AdapterParts,
-    private readonly call: Call
-  ) {
+  constructor(parts: AdapterParts, call: Call) {
+    this.parts = parts
+    this.call = call
     this.#callersKey = findRetryKey(call.exchange)
     this.#keyText = (this.#callersKey ?? createRetryKey(parts.node.now(), false)).text
   }

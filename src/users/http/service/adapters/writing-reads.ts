@@ -63,14 +63,16 @@ export function chooseCourse(read: ReadCase): Course {
 }
 
 export class WritingReads {
+  private readonly log: Pick<Logger, 'warn' | 'info'>
+  private readonly now
   readonly #budgets = new BoundedMap<string, TokenBucket>(ADDRESSES_MAX)
   readonly #reported = new Set<string>()
   #warnedMs = Number.NEGATIVE_INFINITY
 
-  constructor(
-    private readonly log: Pick<Logger, 'warn' | 'info'>,
-    private readonly now = () => performance.now()
-  ) {}
+  constructor(log: Pick<Logger, 'warn' | 'info'>, now = () => performance.now()) {
+    this.log = log
+    this.now = now
+  }
 
   budgetOf(address: string): TokenBucket {
     return this.#budgets.touch(address, () => new TokenBucket(BUDGET.perSecond, BUDGET.burst, this.now))

@@ -20,13 +20,12 @@ function approve(...approvals: ConfigApproval[]): void {
 
 /** Users of one node who send numbered texts, and what the ledgers must hold in the end. */
 class Traffic {
+  readonly node: SmallNode
   readonly users: TestUser[]
   sent = 0
 
-  constructor(
-    readonly node: SmallNode,
-    count: number
-  ) {
+  constructor(node: SmallNode, count: number) {
+    this.node = node
     this.users = Array.from({ length: count }, () => node.connect())
   }
 

@@ -21,6 +21,8 @@ const TIMEOUTS = { proposeMs: 300, prevoteMs: 300, precommitMs: 300, stepMs: 100
 
 /** A node without disk, contract and sockets: consensus, pool and forwarding are the real ones. */
 export class SmallNode {
+  readonly signer: Signer
+  readonly world: SmallNetwork
   readonly pending = new PendingInputs()
   readonly pool: ProposalPool
   readonly ledgers: Ledger[]
@@ -44,10 +46,9 @@ export class SmallNode {
   readonly #stopping = new AbortController()
   readonly #replayed = new Map<string, Forward>()
 
-  constructor(
-    readonly signer: Signer,
-    readonly world: SmallNetwork
-  ) {
+  constructor(signer: Signer, world: SmallNetwork) {
+    this.signer = signer
+    this.world = world
     this.agreed = world.genesis.config
     this.ledgers = [genesisLedger(world.genesis)]
     this.pool = new ProposalPool({
