@@ -26,7 +26,7 @@ for (const [name, js] of Object.entries({ contract: HEADING, testing: TESTING_HE
     bundle: true,
     platform: 'node',
     format: 'esm',
-    target: 'node20',
+    target: 'node26',
     banner: { js }
   })
 }

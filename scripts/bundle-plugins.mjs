@@ -103,7 +103,7 @@ const sodium = (shorten) => [
 
 /** A segmenter loads Unicode tables for 15 ms, and most processes never wrap a text. */
 const lazySegmenter = replacing(
-  /wrap-ansi\/node_modules\/string-width\/index\.js$/,
+  /wrap-ansi\/(node_modules\/string-width\/)?index\.js$/,
   'const segmenter = new Intl.Segmenter()',
   'let made; const segmenter = { segment: (text) => (made ??= new Intl.Segmenter()).segment(text) }'
 )
@@ -114,8 +114,6 @@ const keepOnlyVerification = (source) =>
 
 /** The library changes nothing in its host's process. test/process/host.test.ts checks that. */
 const unchangedHost = [
-  // bundle.mjs gives the bundled libraries a function of their own.
-  replacing(/src\/network\/(create-node|protocols\/invitation)\.ts$/, 'provideWithResolvers()', ''),
   // The peer store's locks serve one process, but their library would listen on `cluster` for those of workers.
   replacing(/mortice\/dist\/src\/mortice\.js$/, 'implementation = impl(opts)', 'implementation = new EventTarget()')
 ]

@@ -1,5 +1,5 @@
 // Bundles the program and its libraries into dist/program/main.cjs. Loading a thousand modules would take most of a
-// node's start, and V8's code for a single script can be cached (src/cli/start/compiled.cts).
+// node's start, and V8's code for a single script can be cached (src/cli/start/compiled.ts).
 // The package's exports are bundled into dist/library, so that an install runs the tested versions of all libraries.
 // Only the `dependencies` of package.json, and the optional WebRTC, may stay outside.
 import { createHash } from 'node:crypto'
@@ -28,18 +28,18 @@ const COMMON_JS = { format: 'cjs', define: { 'import.meta.url': 'MODULE_URL' }, 
 const alias = { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' }
 
 const bundleForNode = (options) =>
-  build({ bundle: true, alias, format: 'esm', platform: 'node', target: 'node20', logLevel: 'warning', ...options })
+  build({ bundle: true, alias, format: 'esm', platform: 'node', target: 'node26', logLevel: 'warning', ...options })
 
 for (const folder of [OUT, LIBRARY]) rmSync(folder, { recursive: true, force: true })
 const { metafile } = await bundleForNode({
   ...COMMON_JS,
   entryPoints: ['src/cli/main.ts'],
   outfile: `${OUT}/main.cjs`,
-  // Node.js 20 refuses `import()` in code that comes from V8's cache.
+  // The bundle runs as a script of `node:vm`, which has no loader for `import()`.
   supported: { 'dynamic-import': false },
   external: OUTSIDE,
   plugins: PLUGINS,
-  // A function, as Node makes of each module itself: src/cli/start/compiled.cts calls it.
+  // A function, as Node makes of each module itself: src/cli/start/compiled.ts calls it.
   banner: { js: `(function (exports, require, module, __filename, __dirname) { ${SET_MODULE_URL}` },
   footer: { js: '})' },
   // One byte for each character in memory, too.
@@ -56,23 +56,23 @@ const { metafile } = await bundleForNode({
 const garbled = readFileSync(join(OUT, 'main.cjs'), 'utf8').match(/\P{ASCII}.{0,40}/u)
 if (garbled !== null) throw new Error(`write this with \\u escapes: ${garbled[0]}`)
 
+await bundleForNode({
+  entryPoints: ['src/cli/bin.ts'],
+  outfile: 'dist/cli/bin.cjs',
+  format: 'cjs',
+  target: 'node12.22'
+})
+
 const library = await bundleForNode({
   entryPoints: { index: 'src/index.ts', client: 'src/client/node.ts' },
   outdir: LIBRARY,
   external: [...OUTSIDE, 'classic-level', 'pino'],
   plugins: LIBRARY_PLUGINS,
-  // Node.js 20 lacks this function, and the library must not add it to the globals of its host.
-  define: { 'Promise.withResolvers': 'WITH_RESOLVERS' },
   // Bundled CommonJS modules need a `require` for the modules of Node.js.
   // Users bundle this file again. webpack would try to follow a `createRequire` that it sees, and CommonJS has no URL.
   banner: {
     js: `import nodeModule from 'node:module'
-const MODULE_URL = import.meta.url ?? process.execPath, require = Reflect.get(nodeModule, 'createRequire')(MODULE_URL);
-function WITH_RESOLVERS() {
-  let resolve, reject
-  const promise = new Promise((...given) => ([resolve, reject] = given))
-  return { promise, resolve, reject }
-}`
+const MODULE_URL = import.meta.url ?? process.execPath, require = Reflect.get(nodeModule, 'createRequire')(MODULE_URL);`
   },
   // A bundle renames classes whose names collide, and errors are known by theirs.
   keepNames: true,
@@ -139,7 +139,6 @@ const query = await bundleForNode({
   legalComments: 'none',
   metafile: true
 })
-cpSync('src/cli/start/check-platform.cjs', 'dist/cli/start/check-platform.cjs')
 cpSync(fileURLToPath(import.meta.resolve('@sqlite.org/sqlite-wasm/sqlite3.wasm')), `${OUT}/query/sqlite3.wasm`)
 
 stateVersions()

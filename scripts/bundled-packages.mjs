@@ -9,13 +9,13 @@ const shippedText = (path) => readFileSync(join('node_modules', path), 'utf8').t
 /** What is compiled into a package's machine code, by the package's name and version. Its own files do not tell. */
 const COMPILED_IN = {
   '@sqlite.org/sqlite-wasm': {
-    version: '3.50.4-build1',
+    version: '3.55.0-build1',
     parts: [
       {
         name: 'SQLite',
-        version: '3.50.4',
+        version: '3.55.0',
         license: 'blessing',
-        purl: 'pkg:github/sqlite/sqlite@version-3.50.4',
+        purl: 'pkg:github/sqlite/sqlite@version-3.55.0',
         texts: ['SQLite is in the public domain.']
       }
     ]
@@ -41,13 +41,13 @@ const COMPILED_IN = {
     ]
   },
   'sodium-native': {
-    version: '5.2.0',
+    version: '5.3.0',
     parts: [
       {
         name: 'libsodium',
-        version: '1.0.21',
+        version: '1.0.22',
         license: 'ISC AND BSD-2-Clause',
-        purl: 'pkg:github/jedisct1/libsodium@79a59b7',
+        purl: 'pkg:github/jedisct1/libsodium@05de1ce',
         texts: [keptText('libsodium')]
       },
       {

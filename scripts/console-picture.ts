@@ -1,4 +1,4 @@
-/** Retakes docs/pictures/console*.png: `npm run build && npx tsx scripts/console-picture.ts`. It needs Chromium. */
+/** Retakes docs/pictures/console*.png: `npm run build && node scripts/console-picture.ts`. It needs Chromium. */
 
 import { execFileSync } from 'node:child_process'
 import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'

@@ -6,7 +6,7 @@ import { TEST_FILES } from '../test/helpers/used-files.ts'
 import { parseOptions } from './options.ts'
 import { SEARCHES } from './release/searches.ts'
 
-const USAGE = `usage: npx tsx scripts/test-changed.ts [--list] [COMMIT | FROM..TO]
+const USAGE = `usage: node scripts/test-changed.ts [--list] [COMMIT | FROM..TO]
   COMMIT   takes what differs from its common ancestor with this checkout (default: main)
   --list   run nothing: print what the change selects`
 const { values, positionals } = parseOptions(USAGE, {
@@ -45,5 +45,5 @@ console.log(
 if (values.list) for (const name of [...tests, ...searches]) console.log(name)
 else {
   if (tests.length > 0) run('node_modules/vitest/vitest.mjs', 'run', ...tests)
-  if (searches.length > 0) run('--import', 'tsx', 'scripts/release/main.ts', '--explore', ...searches)
+  if (searches.length > 0) run('scripts/release/main.ts', '--explore', ...searches)
 }

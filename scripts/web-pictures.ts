@@ -1,4 +1,4 @@
-/** Retakes docs/pictures/web-*.png: `npm run build && npx tsx scripts/web-pictures.ts`. It needs Chromium and npm's registry. */
+/** Retakes docs/pictures/web-*.png: `npm run build && node scripts/web-pictures.ts`. It needs Chromium and npm's registry. */
 
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'

@@ -29,7 +29,7 @@ function setLowest(pid: number): void {
  * @param isLowest gives the attacker a low priority, so that it does not compete with the nodes for processors
  */
 export async function startAttacker(command: AttackerCommand, isLowest: boolean): Promise<AttackProcess> {
-  const child = fork(ATTACKER, [], { execArgv: ['--import', 'tsx'], detached: true, serialization: 'advanced' })
+  const child = fork(ATTACKER, [], { detached: true, serialization: 'advanced' })
   const exited = once(child, 'exit')
   const next = async (): Promise<AttackerReport> => {
     const [report] = await Promise.race([

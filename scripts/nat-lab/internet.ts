@@ -387,7 +387,7 @@ export class Internet {
 
   #startDelayLine(): void {
     // The delay line gets its own process group, so that it survives Ctrl-C and can clean up after the parent.
-    const line = spawn(process.execPath, ['--import', 'tsx', DELAY_LINE, this.#core, DELAY_DEVICE], {
+    const line = spawn(process.execPath, [DELAY_LINE, this.#core, DELAY_DEVICE], {
       detached: true,
       stdio: ['ignore', 'inherit', 'inherit', 'ipc']
     })

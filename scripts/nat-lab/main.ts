@@ -1,5 +1,5 @@
 /**
- * `npx tsx scripts/nat-lab/main.ts`: starts four validators in the NAT lab, two of them behind NAT, lets users talk to
+ * `node scripts/nat-lab/main.ts`: starts four validators in the NAT lab, two of them behind NAT, lets users talk to
  * each, and prints the layout, who is connected to whom and how, and the figures. With `--seed` it plays drawn topologies
  * instead. Needs `npm run build` and root.
  */
@@ -23,8 +23,8 @@ const NODES: NodePlan[] = [
   { name: 'symmetric', nat: 'symmetric' }
 ]
 const LEDGERS = 100
-const USAGE = `usage: npx tsx scripts/nat-lab/main.ts [--delay MS] [--ledgers N] [--keep]
-       npx tsx scripts/nat-lab/main.ts --seed N [--seeds N] [--patience S] [--mix FILE] [--list]
+const USAGE = `usage: node scripts/nat-lab/main.ts [--delay MS] [--ledgers N] [--keep]
+       node scripts/nat-lab/main.ts --seed N [--seeds N] [--patience S] [--mix FILE] [--list]
 
   --delay MS   delay of the internet each way, default 0
   --ledgers N  ledgers to close with inputs from users at each node, default ${LEDGERS}

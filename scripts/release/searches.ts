@@ -29,7 +29,7 @@ function histories(variant: string, minutes: number): Plan {
     name: `histories-${variant}`,
     minutes,
     isConcurrent: true,
-    command: `tsx scripts/histories.ts --seed "$SEED" --minutes 0 --variants ${variant} --operations ${operations.join()}`,
+    command: `node scripts/histories.ts --seed "$SEED" --minutes 0 --variants ${variant} --operations ${operations.join()}`,
     needs: [SANDBOX]
   }
 }
@@ -45,12 +45,12 @@ const PLANS: Plan[] = [
   ...WITH_OPERATIONS.map((variant) => histories(variant, 7)),
   histories('succession', 12),
   histories('twins', 5),
-  simulator('whole-nodes', 7, 'tsx scripts/sim/seeds.ts --whole --seed "$SEED" --count 500'),
+  simulator('whole-nodes', 7, 'node scripts/sim/seeds.ts --whole --seed "$SEED" --count 500'),
   {
     name: 'differential',
     minutes: 25,
     isConcurrent: true,
-    command: 'tsx scripts/differential.ts --seed "$SEED" --seeds 1 --nodes 2',
+    command: 'node scripts/differential.ts --seed "$SEED" --seeds 1 --nodes 2',
     needs: [SANDBOX, PYTHON]
   },
   {
@@ -58,19 +58,19 @@ const PLANS: Plan[] = [
     minutes: 4,
     isConcurrent: true,
     // Counts bound the searches, because with a time limit a slower rerun would stop before the failing case.
-    command: 'tsx scripts/fuzz.ts --seed "$SEED" --no-coverage --count 2000 --seconds 600'
+    command: 'node scripts/fuzz.ts --seed "$SEED" --no-coverage --count 2000 --seconds 600'
   },
   {
     name: 'fuzz-ports',
     minutes: 5,
     isConcurrent: true,
-    command: 'tsx scripts/fuzz-ports.ts --seed "$SEED" --minutes 0'
+    command: 'node scripts/fuzz-ports.ts --seed "$SEED" --minutes 0'
   },
   {
     name: 'chaos',
     minutes: 4,
     isConcurrent: true,
-    command: 'tsx scripts/chaos.ts --seed "$SEED" --count 3 --seconds 45',
+    command: 'node scripts/chaos.ts --seed "$SEED" --count 3 --seconds 45',
     // After a signal it ends early, with the exit code 0.
     mustPrint: /(^seed \d+: \d+ rounds.*?){3}/ms
   },
@@ -78,14 +78,14 @@ const PLANS: Plan[] = [
     name: 'topologies',
     minutes: 6,
     isConcurrent: true,
-    command: 'tsx scripts/nat-lab/main.ts --seed "$SEED" --seeds 2',
+    command: 'node scripts/nat-lab/main.ts --seed "$SEED" --seeds 2',
     needs: [ROOT, ...['ip', 'nft', 'curl'].map(program)]
   },
   {
     name: 'drawn-servers',
     minutes: 5,
     isConcurrent: true,
-    command: 'tsx scripts/oracle.ts --seed "$SEED" --seeds 60',
+    command: 'node scripts/oracle.ts --seed "$SEED" --seeds 60',
     needs: [SANDBOX, PYTHON]
   },
   {
@@ -104,8 +104,8 @@ const PLANS: Plan[] = [
     command: `HP_BUILT=1 HP_TIER=quick,ci HP_SEED="$SEED" vitest run ${PROPERTIES.join(' ')}`,
     needs: [PYTHON]
   },
-  simulator('core', 2, 'tsx scripts/sim/seeds.ts --seed "$SEED" --count 1400'),
-  simulator('search', 1, 'tsx scripts/sim/search.ts --seed "$SEED" --games 1000')
+  simulator('core', 2, 'node scripts/sim/seeds.ts --seed "$SEED" --count 1400'),
+  simulator('search', 1, 'node scripts/sim/search.ts --seed "$SEED" --games 1000')
 ]
 
 export const SEARCHES: Step[] = PLANS.map(toStep)

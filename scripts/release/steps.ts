@@ -31,7 +31,7 @@ const onNode = (version: string, command: string): string =>
 const CHECK_INSTALL = `git clone --quiet . "$SCRATCH/checkout"
   mkdir "$SCRATCH/checkout/node_modules"
   cp -a node_modules/{*,.bin,.package-lock.json} "$SCRATCH/checkout/node_modules"
-  (cd "$SCRATCH/checkout" && tsx scripts/check-install.ts)`
+  (cd "$SCRATCH/checkout" && node scripts/check-install.ts)`
 
 interface Workers {
   /** Vitest's flag for this does not reach its projects. */
@@ -129,7 +129,7 @@ function replayOf({ mustPrint: _, ...step }: Step): Step[] {
   const known = KNOWN_SEEDS[step.name]
   if (known === undefined) return []
   const script = step.command.split(' ')[1]
-  const command = `for seed in ${known.seeds.join(' ')}; do tsx ${script} --seed "$seed" ${known.options}; done`
+  const command = `for seed in ${known.seeds.join(' ')}; do node ${script} --seed "$seed" ${known.options}; done`
   return [{ ...step, name: `${step.name}-known`, minutes: known.minutes, command }]
 }
 

@@ -29,7 +29,6 @@ import { createRelayServer } from './patches/relay.ts'
 import { closeLingeringSockets } from './patches/socket.ts'
 import { repairedTcp } from './patches/tcp.ts'
 import { repairedWebSockets } from './patches/websockets.ts'
-import { provideWithResolvers } from './patches/with-resolvers.ts'
 import { repairedYamux } from './patches/yamux.ts'
 import type { Peers } from './peers/peers.ts'
 import { RecentPeers } from './peers/recent-peers.ts'
@@ -88,7 +87,6 @@ export async function createNode(
     denyOutboundRelayedConnection: (from: PeerId, to: PeerId) => !mayConnect(from) || !mayConnect(to),
     denyInboundRelayedConnection: (_relay: PeerId, from: PeerId) => !mayConnect(from)
   }
-  provideWithResolvers()
   const webrtc = options.webrtc ? [(await createWebRtc(options.stun)) as never] : []
   const node = await createLibp2p({
     start: false,

@@ -11,7 +11,6 @@ import { toPublicKey } from './addresses/peer-id.ts'
 import type { Context } from './context.ts'
 import { NetworkError } from './errors.ts'
 import { skipFailedUpdates } from './patches/interfaces.ts'
-import { provideWithResolvers } from './patches/with-resolvers.ts'
 
 /**
  * Finds nodes of this network by mDNS. libp2p's own discovery event is no use, as it fires for every stranger that
@@ -56,8 +55,6 @@ function importPackage(name: string): Promise<unknown> {
  * 'not-installed' with instructions that avoid that download.
  */
 export async function createWebRtc(stun: readonly string[]): Promise<TransportFactory> {
-  // This package is in no bundle, so it needs the global function even in an embedded node.
-  provideWithResolvers()
   let loaded: WebRtcModule
   try {
     loaded = (await importPackage(WEBRTC_PACKAGE)) as WebRtcModule

@@ -54,12 +54,12 @@ async function start() {
   form.addEventListener('submit', (event) => {
     event.preventDefault()
     const message = form.elements.message.value
-    if (event.submitter?.value === 'read') showAnswer(message, client.read(message))
-    else if (unanswered === 0) showRequest(message, requestOnce(client, message, giveUp))
+    if (event.submitter?.value === 'read') void showAnswer(message, client.read(message))
+    else if (unanswered === 0) void showRequest(message, requestOnce(client, message, giveUp))
   })
   // An answer can be faster than a double click.
   send.addEventListener('click', (event) => event.detail > 1 && event.preventDefault())
-  for (const [message, pending] of resumeRequests(client, giveUp)) showRequest(message, pending)
+  for (const [message, pending] of resumeRequests(client, giveUp)) void showRequest(message, pending)
   form.querySelector('fieldset').disabled = false
 }
 

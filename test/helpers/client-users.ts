@@ -125,7 +125,7 @@ export function startPythonUser(): ClientUser {
     lacks: [],
     async call(call) {
       child.stdin.write(`${JSON.stringify({ timeoutS: TIMEOUT_S, count: 1, ...call })}\n`)
-      return withEffect(JSON.parse((await lines.next()).value))
+      return withEffect(JSON.parse((await lines.next()).value!))
     }
   }
 }

@@ -1,4 +1,3 @@
-import './stock-globals.ts'
 import { randomBytes } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 import { identify } from '@libp2p/identify'

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { FIRST_SEED } from './long.ts'
 
 fc.configureGlobal({ seed: FIRST_SEED })

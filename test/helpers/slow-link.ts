@@ -17,7 +17,9 @@ export async function openSlowLink(port: number, bytesPerMs: number, delayMs = 0
   const link = { port: 0, bytesPerMs, delayMs, connections: 0, holdsReplies: false, cut }
   const carry = (from: Socket, to: Socket, isReply = false): void => {
     const queue: { dueMs: number; bytes: Buffer }[] = []
-    from.on('error', () => {}).on('data', (bytes) => queue.push({ dueMs: performance.now() + link.delayMs, bytes }))
+    from
+      .on('error', () => {})
+      .on('data', (bytes: Buffer) => queue.push({ dueMs: performance.now() + link.delayMs, bytes }))
     const timer = setInterval(() => {
       let room = isReply && link.holdsReplies ? 0 : link.bytesPerMs * TICK_MS
       for (let [next] = queue; room > 0 && next !== undefined && next.dueMs <= performance.now(); [next] = queue) {

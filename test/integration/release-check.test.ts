@@ -297,7 +297,7 @@ describe('the list', () => {
     for (const { command, files = {} } of STEPS) {
       for (const path of Object.keys(files)) read(path)
       for (const path of command.match(/\b(?:test|scripts)\/\S+\.ts\b/g) ?? []) read(path)
-      for (const [, script = '', words = ''] of command.matchAll(/tsx (\S+\.ts)(.*)/g)) {
+      for (const [, script = '', words = ''] of command.matchAll(/node (\S+\.ts)(.*)/g)) {
         const source = read(script)
         const flags = source.includes('allowNegative: true') ? words.replaceAll('--no-', '--') : words
         for (const flag of flags.match(/(?<=--)[\w-]+/g) ?? [])
@@ -321,7 +321,7 @@ describe('the list', () => {
 
   it('holds no search, and runs one only with --explore', () => {
     const list = (...args: string[]) =>
-      spawnSync(process.execPath, ['--import', 'tsx', 'scripts/release/main.ts', '--commands', ...args], {
+      spawnSync(process.execPath, ['scripts/release/main.ts', '--commands', ...args], {
         encoding: 'utf8'
       })
     const { stdout } = list()
@@ -334,7 +334,7 @@ describe('the list', () => {
   it('replays each known seed alone', () => {
     for (const [name, { seeds }] of Object.entries(KNOWN_SEEDS)) {
       const { command = '' } = RELEASE_STEPS.find((each) => each.name === `${name}-known`) ?? {}
-      const lines = execFileSync('bash', ['-c', `tsx() { echo "$@"; }; ${command}`], { encoding: 'utf8' })
+      const lines = execFileSync('bash', ['-c', `node() { echo "$@"; }; ${command}`], { encoding: 'utf8' })
       expect(lines.match(/(?<=--seed )\d+/g)?.map(Number)).toEqual(seeds)
       expect(lines).not.toMatch(/--(count|seeds) (?!1\b)/)
     }

@@ -5,7 +5,7 @@
  */
 import fs from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { ContractDriver, installLibrarySuite } from '../helpers/library-suite.ts'
 import { IS_LONG } from '../helpers/long.ts'
@@ -110,7 +110,7 @@ for (const { name, language, wanted, install } of SQLITE_BUILDS) {
 
       await run([['sql', 'create table big(id integer primary key, version, note)']])
       const model = new Map<number, number>()
-      for (const [number, requests] of [[FIRST], ...fc.sample(ledger, { seed, numRuns: LEDGERS })].entries()) {
+      for (const [number, requests] of [[FIRST], ...(await fc.sample(ledger, { seed, numRuns: LEDGERS }))].entries()) {
         // With this word in the schema, a request can roll back the whole transaction.
         if (number === LEDGERS - 2) await run([['sql', 'create table risky(id primary key on conflict rollback)']])
         const answers = await run(

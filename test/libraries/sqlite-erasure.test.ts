@@ -1,7 +1,7 @@
 /** Seeded inserts, updates, deletes and refused requests. After each ledger, the file may hold only the rows that exist. */
 import fs from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { installLibrarySuite } from '../helpers/library-suite.ts'
 import { IS_LONG } from '../helpers/long.ts'
@@ -81,15 +81,15 @@ for (const { name, language, wanted, install } of SQLITE_BUILDS) {
       }
     }
 
-    const ledgersOf = (count: number) =>
-      fc
-        .sample(fc.array(STEP, { minLength: 6, maxLength: 6 }), { seed: 1, numRuns: count })
-        .map((steps, seq) => steps.map((step, index) => requestOf(step, 6 * seq + index)))
+    const ledgersOf = async (count: number) =>
+      (await fc.sample(fc.array(STEP, { minLength: 6, maxLength: 6 }), { seed: 1, numRuns: count })).map((steps, seq) =>
+        steps.map((step, index) => requestOf(step, 6 * seq + index))
+      )
 
     it.each(DATABASES)('leave no text in %s, and the others stay whole', async (_, migration) => {
       const run = await start(migration, true)
       const leftovers = new Set<string>()
-      for (const requests of ledgersOf(LEDGERS)) {
+      for (const requests of await ledgersOf(LEDGERS)) {
         const { answers, file } = await run([...requests, CHECK])
         expect(answers.join()).not.toContain('the contract failed')
         const [names, integrity, damaged] = JSON.parse(answers.at(-1) as string)
@@ -103,7 +103,7 @@ for (const { name, language, wanted, install } of SQLITE_BUILDS) {
     it('leave the same file after a checkpoint as after a frame `write`', async () => {
       const migration = DATABASES[1][1]
       const [resident, oneShot] = [await start(migration, true), await start(migration, false)]
-      for (const requests of ledgersOf(IS_LONG ? 8 : 3)) {
+      for (const requests of await ledgersOf(IS_LONG ? 8 : 3)) {
         const [ours, theirs] = await Promise.all([resident(requests), oneShot(requests)])
         expect(ours.file.equals(theirs.file)).toBe(true)
       }
@@ -112,7 +112,7 @@ for (const { name, language, wanted, install } of SQLITE_BUILDS) {
     if (language !== 'python') return
     it('leave the same file in both ways after a `VACUUM`, which sets WAL mode in the header', async () => {
       const migration = DATABASES[1][1]
-      const requests = [[['select 1']], [['select 1', 'vacuum'], ...ledgersOf(4).flat()]]
+      const requests = [[['select 1']], [['select 1', 'vacuum'], ...(await ledgersOf(4)).flat()]]
       const [resident, oneShot] = [await start(migration, true), await start(migration, false)]
       for (const ledger of requests) {
         const [ours, theirs] = await Promise.all([resident(ledger), oneShot(ledger)])

@@ -1,7 +1,7 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import fs from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { FAILED, startCodeContract } from '../helpers/code-contract.ts'
 import { NEEDS_LINUX, needs } from '../helpers/needs.ts'
@@ -69,7 +69,7 @@ for (const { name, language, wanted, install } of SQLITE_BUILDS.filter(({ name }
     const refuse = language === 'node' ? 'throw new Refusal("no")' : 'raise Refusal("no")'
 
     it('runs random transactions as a database of its own does', async () => {
-      const scripts = fc.sample(fc.array(statement, { minLength: 15, maxLength: 30 }), { seed: 1, numRuns: 100 })
+      const scripts = await fc.sample(fc.array(statement, { minLength: 15, maxLength: 30 }), { seed: 1, numRuns: 100 })
       const both = (statements: string[]) => {
         const list = JSON.stringify([...statements, 'commit', ALL])
         return `${script('delete from t')}return [attempt(db, ${list}), attempt(plain(db), ["${TABLE}", ...${list}])]`

@@ -12,8 +12,8 @@ const CACHE = join(ROOT, 'node_modules/.cache/hp-p2p')
 type Variant = Pick<BuildOptions, 'plugins' | 'inject' | 'packages'>
 
 /**
- * Bundles a module with all that it imports. The simulators run much faster so, because tsx names every closure at its
- * creation, and vitest reaches every import through a getter.
+ * Bundles a module with all that it imports. The simulators run much faster so, because vitest reaches every import
+ * through a getter.
  *
  * @param entry relative to the repository
  * @param variant further options. Such a bundle gets a name of its own.

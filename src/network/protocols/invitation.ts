@@ -23,7 +23,6 @@ import { limitHandshakes } from '../patches/negotiation.ts'
 import { repairedNoise } from '../patches/noise.ts'
 import { repairedTcp } from '../patches/tcp.ts'
 import { repairedWebSockets } from '../patches/websockets.ts'
-import { provideWithResolvers } from '../patches/with-resolvers.ts'
 import { repairedYamux } from '../patches/yamux.ts'
 import type { Knocks } from '../peers/knocks.ts'
 import { Deadline, HANDSHAKE_SLACK_MAX_MS, HandshakeDeadline, raceAbort } from '../wire/deadline.ts'
@@ -199,7 +198,6 @@ export async function askForInvitation(
   { keyPair, claim, introduction, knockAs, timeoutMs, signal }: AskOptions
 ): Promise<{ invitation: Uint8Array; peer: string; neededClaim: boolean }> {
   parseAddress(address)
-  provideWithResolvers()
   const mostMs = timeoutMs + HANDSHAKE_SLACK_MAX_MS
   const node = await createLibp2p({
     privateKey: toPrivateKey(keyPair),

@@ -3,7 +3,7 @@
  * with the process's metrics and with the values that readings.ts samples.
  */
 
-import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client'
+import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from '@prometheus-io/client'
 import type { AdminSource } from '../admin-api/index.ts'
 import type { NodeView } from '../node-view.ts'
 import type { Activity } from './activity.ts'

@@ -80,8 +80,9 @@ export function installVfs({ capi, wasm, vfs }: Sqlite3Static, databases: Readon
     xUnlock: succeed(),
     xCheckReservedLock: (_handle: number, address: number) => answer(address, 0),
     xFileControl: () => capi.SQLITE_NOTFOUND,
-    xSectorSize: () => 4096,
-    xDeviceCharacteristics: () => 0
+    // The package's types take this size for a result code.
+    xSectorSize: () => 4096 as typeof capi.SQLITE_OK,
+    xDeviceCharacteristics: () => 0 as const
   }
 
   const system = new capi.sqlite3_vfs()

@@ -44,7 +44,7 @@ function loadBuiltinDriver(): { DatabaseSync: Driver } {
   const { emitWarning } = process
   process.emitWarning = () => {}
   try {
-    return loadBuiltin('node:sqlite') as { DatabaseSync: Driver }
+    return loadBuiltin('node:sqlite') as unknown as { DatabaseSync: Driver }
   } finally {
     process.emitWarning = emitWarning
   }

@@ -4,13 +4,12 @@
  * HTML. See protocols/http.md, "The page".
  */
 
-import isFresh from 'fresh'
 import { lookup } from 'mrmime'
 import { orElse } from '../../base/util/thrown.ts'
 import { CompressedFiles, chooseCoding, isCompressible } from './compression.ts'
 import type { Exchange } from './exchange.ts'
 import { hasHashedName } from './hashed-names.ts'
-import { checkIfMatch, findRange } from './ranges.ts'
+import { checkIfMatch, findRange, isCached } from './ranges.ts'
 import type { HttpFallback, PageFile } from './types.ts'
 
 /** A download holds this much memory, and no file descriptor, while it waits for its reader. */
@@ -124,8 +123,7 @@ async function sendFile(
   }
   if (!isNotFound) checkIfMatch(exchange, etag)
   // `fetch` adds "Cache-Control: no-cache" to a conditional request, which the library would take for a reload.
-  if (!isNotFound && isFresh({ 'if-none-match': exchange.header('if-none-match') }, { etag }))
-    return await exchange.send(304, headers)
+  if (!isNotFound && isCached(exchange, etag)) return await exchange.send(304, headers)
   const file = coding === null ? plain : await compressed.get(plain, coding)
   if (file === null) return exchange.terminate()
   const range = isRanged ? findRange(exchange, file.bytes, etag) : null

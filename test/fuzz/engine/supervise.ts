@@ -22,13 +22,6 @@ export interface RunSummary {
   findings: ReportedFinding[]
 }
 
-/** The worker's module, through tsx: a worker does not inherit the loader of its parent. */
-function bootstrap(): string {
-  const tsx = import.meta.resolve('tsx/esm/api')
-  const worker = new URL('./worker.ts', import.meta.url).href
-  return `import(${JSON.stringify(tsx)}).then(({ register }) => { register(); return import(${JSON.stringify(worker)}) })`
-}
-
 /**
  * Runs targets in a thread, one at a time. A hang, a heap that grows past its limit and an error that nobody catches end
  * the thread and are findings, with the input that was being executed.
@@ -47,8 +40,7 @@ export class Supervisor {
       findings.push(finding)
       onFinding(finding)
     }
-    this.#worker ??= new Worker(bootstrap(), {
-      eval: true,
+    this.#worker ??= new Worker(new URL('./worker.ts', import.meta.url), {
       workerData: this.#current,
       resourceLimits: { maxOldGenerationSizeMb: HEAP_MB }
     })

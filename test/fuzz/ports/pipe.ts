@@ -78,7 +78,7 @@ export function pump(step: () => Promise<void>, close: () => void): void {
 export async function overSocket(socket: Socket): Promise<Pipe> {
   const pipe = new Pipe((bytes) => new Promise((resolve) => socket.write(bytes, () => resolve())))
   socket.on('error', () => {})
-  socket.on('data', (bytes) => pipe.push(bytes))
+  socket.on('data', (bytes: Buffer) => pipe.push(bytes))
   socket.on('close', () => pipe.close()).on('end', () => pipe.close())
   await Promise.race([once(socket, 'connect'), once(socket, 'close')]).catch(() => {})
   if (socket.destroyed) throw new Closed('the node has refused the connection')

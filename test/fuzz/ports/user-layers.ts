@@ -59,7 +59,7 @@ function callsOf({ keys, subject }: Caller): Message[] {
 /** The first bytes that Node.js sends on a TLS connection. */
 async function makeClientHello(): Promise<Buffer> {
   const sent = new PassThrough()
-  const socket = Duplex.from({ readable: new PassThrough(), writable: sent }).on('error', () => {})
+  const socket = Duplex.from({ readable: new PassThrough(), writable: sent } as never).on('error', () => {})
   const client = connectTls({ socket }).on('error', () => {})
   const [hello] = await once(sent, 'data')
   client.destroy()

@@ -65,7 +65,7 @@ export function exchange(port: number, bytes: Uint8Array): Promise<Buffer> {
   return new Promise((resolve) => {
     const socket = connect(port, '127.0.0.1')
     const answer: Buffer[] = []
-    socket.on('data', (chunk) => answer.push(chunk))
+    socket.on('data', (chunk: Buffer) => answer.push(chunk))
     socket.on('error', () => {})
     socket.on('close', () => resolve(Buffer.concat(answer)))
     socket.end(bytes)

@@ -4,7 +4,7 @@
  */
 import { existsSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { IS_LONG } from '../../helpers/long.ts'
 import { NEEDS_TRACER, useAdapter } from '../../unit/adapters/world-helpers.ts'
@@ -129,12 +129,12 @@ const runs = (count: number) => ({ endOnFailure: true, ...(IS_LONG ? { numRuns: 
 
 describe('time in the third revision of the agreed world', { ...NEEDS_TRACER, timeout: 3_000_000 }, () => {
   it('keeps its invariants for random servers', async () => {
-    await fc.assert(fc.asyncProperty(server, ledgers, expectInvariants), runs(2))
+    await fc.assert(fc.property(server, ledgers, expectInvariants), runs(2))
   })
 
   it('keeps its invariants for random commands', async () => {
     await fc.assert(
-      fc.asyncProperty(ledgers, (all) => expectInvariants(null, all)),
+      fc.property(ledgers, (all) => expectInvariants(null, all)),
       runs(1)
     )
   })

@@ -1,8 +1,7 @@
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { transformSync } from 'esbuild'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
 /** The real entry point lies in cli/. It loads a small script in place of the bundle in program/. */
@@ -11,13 +10,7 @@ const at = (...names: string[]) => join(dir, ...names)
 
 beforeAll(() => {
   dir = mkdtempSync(join(tmpdir(), 'hp-start-up-'))
-  mkdirSync(at('cli', 'start'), { recursive: true })
-  const check = 'cli/start/check-platform.cjs'
-  writeFileSync(at(check), readFileSync(new URL(`../../../src/${check}`, import.meta.url)))
-  for (const name of ['bin', 'start/compiled', 'start/guard-signals']) {
-    const source = readFileSync(new URL(`../../../src/cli/${name}.cts`, import.meta.url), 'utf8')
-    writeFileSync(at('cli', `${name}.cjs`), transformSync(source, { loader: 'ts' }).code)
-  }
+  cpSync(new URL('../../../dist/cli/bin.cjs', import.meta.url), at('cli/bin.cjs'))
 })
 beforeEach(() => {
   rmSync(at('program'), { recursive: true, force: true })

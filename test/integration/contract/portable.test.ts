@@ -76,7 +76,7 @@ describe('the POSIX fallback', () => {
       await way.prepare()
       way.follow(${contract.pid})
       process.kill(process.pid, 'SIGKILL')`
-    spawn(process.execPath, ['--import', 'tsx', '--input-type=module', '-e', script], { stdio: 'inherit' })
+    spawn(process.execPath, ['--input-type=module', '-e', script], { stdio: 'inherit' })
     expect(await once(contract, 'exit')).toEqual([null, 'SIGKILL'])
   })
 

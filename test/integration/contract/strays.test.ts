@@ -47,7 +47,7 @@ const FIRST_PROCESS = (dir: string) => `
 describe('what contracts leave behind', () => {
   it('is waited for where the node is the first process', NEEDS_LINUX, async ({ skip }) => {
     skip(!canMakeNamespace(), 'no pid namespace can be made here')
-    const node = [process.execPath, '--import', 'tsx', '--input-type=module', '-e', FIRST_PROCESS(makeDir())]
+    const node = [process.execPath, '--input-type=module', '-e', FIRST_PROCESS(makeDir())]
     const { stdout } = await promisify(execFile)('unshare', [...NAMESPACE, ...node], { timeout: 50_000 })
     expect(JSON.parse(stdout)).toEqual({ pid: 1, reason: null, strays: STRAYS })
   })

@@ -2,7 +2,7 @@
 
 import fs from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Key } from 'interface-datastore'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { RememberedFile } from '../../../src/base/system/remembered-file.ts'
@@ -161,7 +161,7 @@ describe('the ledger store', () => {
       fc.constantFrom(/\.log$/, /^MANIFEST-\d+$/, /^spare-m?\d+$/)
     )
     const step = fc.oneof(cleanup, fc.constantFrom('write', 'compact', 'poll'))
-    const property = fc.asyncProperty(fc.array(step, { minLength: 4, maxLength: 12 }), async (steps) => {
+    const property = fc.property(fc.array(step, { minLength: 4, maxLength: 12 }), async (steps) => {
       const { db, path, write, countLost } = await openDb()
       for (const each of ['write', ...steps, 'write']) {
         if (each === 'write') await write()

@@ -1,5 +1,4 @@
 /** What a caller gets from a node's peer port before its handshake, before a protocol is agreed, and before hello. */
-import '../../helpers/stock-globals.ts'
 import { once } from 'node:events'
 import { createConnection, Socket } from 'node:net'
 import { identify } from '@libp2p/identify'

@@ -1,5 +1,3 @@
-import { NEEDS_LINUX } from '../../helpers/needs.ts'
-import '../../helpers/stock-globals.ts'
 import dgram from 'node:dgram'
 import { EventEmitter } from 'node:events'
 import { type Startable, stop } from '@libp2p/interface'
@@ -12,6 +10,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createKeyPair } from '../../../src/base/crypto/index.ts'
 import type { Context } from '../../../src/network/context.ts'
 import { createLocalDiscovery } from '../../../src/network/optional-services.ts'
+import { NEEDS_LINUX } from '../../helpers/needs.ts'
 import { withoutDescriptors } from '../../helpers/no-descriptors.ts'
 import { NETWORK_ID, startNode } from '../../unit/network/helpers.ts'
 

@@ -1,4 +1,3 @@
-import '../../helpers/stock-globals.ts'
 import { randomBytes } from 'node:crypto'
 import { setImmediate as turn } from 'node:timers/promises'
 import { defaultLogger } from '@libp2p/logger'

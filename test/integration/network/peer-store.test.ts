@@ -1,4 +1,3 @@
-import '../../helpers/stock-globals.ts'
 import { randomBytes } from 'node:crypto'
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

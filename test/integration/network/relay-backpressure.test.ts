@@ -1,4 +1,3 @@
-import '../../helpers/stock-globals.ts'
 import type { Socket } from 'node:net'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'

@@ -1,4 +1,3 @@
-import '../../helpers/stock-globals.ts'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { createConnection, createServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,3 @@
-import '../../helpers/stock-globals.ts'
 import { randomBytes } from 'node:crypto'
 import { type GossipsubOpts, gossipsub, StrictNoSign, TopicValidatorResult } from '@libp2p/gossipsub'
 import { identify } from '@libp2p/identify'

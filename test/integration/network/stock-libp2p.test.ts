@@ -1,5 +1,4 @@
 /** Faults of libp2p between two of its own nodes on the loopback. before-admission.test.ts and others show that they are repaired. */
-import '../../helpers/stock-globals.ts'
 import { once } from 'node:events'
 import { createConnection, type Socket } from 'node:net'
 import { circuitRelayServer, circuitRelayTransport } from '@libp2p/circuit-relay-v2'

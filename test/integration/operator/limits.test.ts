@@ -1,5 +1,5 @@
 import fs from 'node:fs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { backUp } from '../../../src/operator/backup/back-up.ts'
 import { readBackupStatus } from '../../../src/operator/backup/record.ts'
@@ -84,7 +84,7 @@ it('says that reads have no room exactly when their replica fails, and warns bef
   const { state, runner, setDisk, find } = await open()
   const codes = () => find().map(({ code }) => code)
   const outcomes = new Set<boolean>()
-  const scenes = fc.sample(fc.tuple(fc.integer({ min: 5, max: 20 }), fc.boolean()), { seed: 1, numRuns: 16 })
+  const scenes = await fc.sample(fc.tuple(fc.integer({ min: 5, max: 20 }), fc.boolean()), { seed: 1, numRuns: 16 })
   for (const [quarters, isWritable] of scenes) {
     const freeBytes = (quarters * MB) / 4
     runner.sandbox.active = !isWritable

@@ -81,7 +81,7 @@ describe('users who are not who they say', () => {
     // A compressed frame all the same: the bit RSV1, masked, empty.
     const closed = new Promise<Buffer>((resolve) => {
       const chunks: Buffer[] = []
-      socket.on('data', (chunk) => chunks.push(chunk))
+      socket.on('data', (chunk: Buffer) => chunks.push(chunk))
       socket.on('close', () => resolve(Buffer.concat(chunks)))
     })
     socket.write(Buffer.from([0xc2, 0x80, 0, 0, 0, 0]))

@@ -7,7 +7,7 @@ const SLOW = { timeout: 1_800_000 }
 
 async function check(signal: AbortSignal, ...options: string[]) {
   const env = { ...process.env, NODE_EXTRA_CA_CERTS: process.env.HP_REGISTRY_CA_CERTS }
-  const args = ['--import', 'tsx', 'scripts/wallet/main.ts', ...options]
+  const args = ['scripts/wallet/main.ts', ...options]
   const running = promisify(execFile)(process.execPath, args, { cwd: PACKAGE_DIR, env, signal })
   const { stdout, stderr, code = 0 } = await running.catch((error) => error)
   expect(stdout, stderr).toMatch(/^\{/)

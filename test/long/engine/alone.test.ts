@@ -82,7 +82,7 @@ describe('a validator that is alone', () => {
     await write('a')
     for (const name of await readdir(ledgers)) {
       const bytes = await readFile(join(ledgers, name))
-      const at = bytes.lastIndexOf('fe0100'.repeat(100), undefined, 'hex')
+      const at = bytes.lastIndexOf('fe0100'.repeat(100), 'hex')
       if (name.endsWith('.ldb') && at >= 0) await writeFile(join(ledgers, name), bytes.fill(0, at, at + 300))
     }
     for (let tables = 0; tables < 3;) tables = await write('a')

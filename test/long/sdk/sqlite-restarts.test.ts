@@ -4,7 +4,7 @@
  */
 import fs from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { installLibrarySuite } from '../../helpers/library-suite.ts'
 import { IS_LONG } from '../../helpers/long.ts'
@@ -275,7 +275,7 @@ for (const { name, language, wanted, install } of SQLITE_BUILDS) {
     it.each(cases)('gives a %s database the bytes of a program that restarts: seed %i', async (size, seed) => {
       const { compare, isOpen } = await startPair(size === 'large')
       const requests = fc.array(requestOf(size === 'large' ? 1500 : 30), { minLength: 1, maxLength: 4 })
-      for (const [ledger, luck] of fc.sample(fc.tuple(requests, upTo(3)), { seed, numRuns: 10 }))
+      for (const [ledger, luck] of await fc.sample(fc.tuple(requests, upTo(3)), { seed, numRuns: 10 }))
         await compare(ledger, luck === 1)
       expect(await isOpen()).toBe('[true]\n')
     })

@@ -102,7 +102,7 @@ export class WholeNode {
     const process = new SimProcess(this)
     this.#process = process
     process.onUncaught = (error) => this.events.onUncaught(this, error)
-    runIn(process, () =>
+    void runIn(process, () =>
       this.#program.openNode(this.#config, this.#log(process), createPlatform(this.#program)).then(
         (node) => this.#started(process, node),
         (error: Error) => this.#ended(process, error)
@@ -120,7 +120,7 @@ export class WholeNode {
     const process = this.#process
     if (process === null || !this.isUp) return
     this.isStopping = true
-    this.run(() => this.node?.lifecycle.stop())?.then(() => {
+    void this.run(() => this.node?.lifecycle.stop())?.then(() => {
       if (this.#process !== process) return
       this.#end()
       done()
@@ -146,8 +146,8 @@ export class WholeNode {
   #started(process: SimProcess, node: HotPocketNode): void {
     if (this.#process !== process) return
     const { lifecycle } = node
-    lifecycle.stopped.then((error) => {
-      if (error !== null && process.isAlive) lifecycle.stop().then(() => this.#ended(process, error))
+    void lifecycle.stopped.then((error) => {
+      if (error !== null && process.isAlive) void lifecycle.stop().then(() => this.#ended(process, error))
     })
     this.node = node
     this.isUp = true

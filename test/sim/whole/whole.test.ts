@@ -21,7 +21,7 @@ describe('whole nodes on simulated machines', () => {
     const hashes = await run()
     expect(await run()).toEqual(hashes)
     expect(new Set(hashes).size).toBe(seeds.length)
-    const args = ['--import', 'tsx', 'scripts/sim.ts', '--whole', '--seed', '3', '--count', '1', '--trace']
+    const args = ['scripts/sim.ts', '--whole', '--seed', '3', '--count', '1', '--trace']
     const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: ROOT, maxBuffer: 64 * 1024 * 1024 })
     expect(stdout).toContain(`trace ${hashes[0]}`)
   })

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { parseArguments, toArguments } from '../../../src/adapters/arguments.ts'
 import { type AdaptedCommand, checkOption } from '../../../src/adapters/options.ts'
@@ -9,14 +9,14 @@ import { adapterOptionsOption } from '../../../src/cli/project/adapters/choice.t
 const parse = (message: string | Buffer, subcommands?: string[]) => parseCommandLine(Buffer.from(message), subcommands)
 
 describe('a command line', () => {
-  it('is split as a shell splits it', () => {
+  it('is split as a shell splits it', async () => {
     const text = (...units: string[]) => fc.string({ unit: fc.constantFrom('a', 'à', '日', ' ', '\t', ...units) })
     const part = fc.oneof(
       text("\\'", '\\"', '\\\\', '\\ ', '\\\n', '\\$', '\\é'),
       text('"', '\\', '\n', '$(a)').map((inner) => `'${inner}'`),
       text("'", '\\"', '\\\\', '\\a', '\\$', '\\`', '\n', '\\\n').map((inner) => `"${inner}"`)
     )
-    const lines = fc.sample(fc.array(part), { seed: 1, numRuns: 200 }).map((parts) => parts.join(''))
+    const lines = (await fc.sample(fc.array(part), { seed: 1, numRuns: 200 })).map((parts) => parts.join(''))
     const input = lines.map((line) => `printf '%s|' '@' ${line}\n`).join('')
     const printed = execFileSync('sh', { input, env: {} }).toString().split('@|').slice(1)
     expect(lines.map((line) => parse(line).args)).toEqual(printed.map((words) => words.split('|').slice(0, -1)))

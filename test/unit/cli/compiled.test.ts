@@ -10,22 +10,10 @@ import {
   utimesSync,
   writeFileSync
 } from 'node:fs'
-import { createRequire } from 'node:module'
 import os, { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-
-interface Compiled {
-  isKept: boolean
-  isComplete: boolean
-  run(): void
-  keep(): void
-}
-/** As it was built: a CommonJS module, which comes before any other. */
-const { load, nameOf } = createRequire(import.meta.url)('../../../dist/cli/start/compiled.cjs') as {
-  load(file: string, kind: string, ownFolder?: string): Compiled
-  nameOf(kind: string): string
-}
+import { load, nameOf } from '../../../src/cli/start/compiled.ts'
 
 const NAME = nameOf('node')
 
@@ -46,7 +34,7 @@ describe('the compiled form of the program', () => {
   })
   afterEach(() => rmSync(dir, { recursive: true, force: true }))
 
-  const said = (program: Compiled): unknown => {
+  const said = (program: ReturnType<typeof load>): unknown => {
     program.run()
     return (globalThis as { said?: unknown }).said
   }

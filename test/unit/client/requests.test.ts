@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { encodeFrame, type Frame, splitFrames } from '../../../src/base/codec/frames.ts'
 import { inputIdOf } from '../../../src/base/codec/input-id.ts'
@@ -31,11 +31,11 @@ async function connect(urls: string | string[], options: ClientOptions = {}): Pr
 const answer = ({ id }: Frame, text: string): Uint8Array =>
   encodeFrame({ id, kind: 'text', payload: Buffer.from(text) })
 
-it('a frame carries any bytes, whatever precedes it', () => {
+it('a frame carries any bytes, whatever precedes it', async () => {
   const bytes = fc
     .array(fc.constantFrom(0, 0x0a, 0x1e, 0x20, 0x5c, 0x6e, 0x73, 0xff))
     .map((list) => Uint8Array.from(list))
-  fc.assert(
+  await fc.assert(
     fc.property(bytes, bytes, (noise, payload) => {
       const frame: Frame = { id: 'a1', kind: 'bytes', payload }
       expect(splitFrames(Uint8Array.from([...noise, ...encodeFrame(frame)])).at(-1)).toEqual(frame)

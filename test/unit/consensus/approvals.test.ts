@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { configHashOf } from '../../../src/base/codec/ledger.ts'
 import { decodeProposalPayload, encodeProposalPayload, type ProposalPayload } from '../../../src/base/codec/proposal.ts'
@@ -72,8 +72,8 @@ describe('a change of the config', () => {
     expect(applyApprovals(slow, both)).toMatchObject({ roundtimeMs: 100, minRoundtimeMs: 50 })
   })
 
-  test('does not depend on the order of the approvals, and leaves nothing possible undone', () => {
-    fc.assert(
+  test('does not depend on the order of the approvals, and leaves nothing possible undone', async () => {
+    await fc.assert(
       fc.property(arbitrary.approvals, fc.integer(), (approvals, seed) => {
         const shuffled = [...approvals].sort((a, b) =>
           hashOf(`${seed}${JSON.stringify(a)}`).localeCompare(hashOf(`${seed}${JSON.stringify(b)}`))
@@ -100,8 +100,8 @@ describe('approvals in a proposal', () => {
     forwards: []
   }
 
-  test('come back as they were', () => {
-    fc.assert(
+  test('come back as they were', async () => {
+    await fc.assert(
       fc.property(arbitrary.approvals, fc.uniqueArray(arbitrary.hash, { maxLength: 64 }), (approvals, forwards) => {
         const bytes = encodeProposalPayload({ ...payload, approvals, forwards })
         expect(decodeProposalPayload(bytes)).toEqual({ ...payload, approvals, forwards })

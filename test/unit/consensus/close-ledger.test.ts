@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { EMPTY_OUTPUTS_ROOT } from '../../../src/base/codec/ledger.ts'
 import { LIMITS } from '../../../src/base/codec/limits.ts'
@@ -41,8 +41,8 @@ const proposals: fc.Arbitrary<Proposal[]> = fc
   )
 
 describe('closeLedger', () => {
-  test('does not depend on the order of the proposals', () => {
-    fc.assert(
+  test('does not depend on the order of the proposals', async () => {
+    await fc.assert(
       fc.property(
         proposals.chain((list) => fc.tuple(fc.constant(list), fc.shuffledSubarray(list, { minLength: list.length }))),
         ([list, shuffled]) => {
@@ -52,8 +52,8 @@ describe('closeLedger', () => {
     )
   })
 
-  test('has each input once, in the order of its user, within the byte limit, all users in one run each', () => {
-    fc.assert(
+  test('has each input once, in the order of its user, within the byte limit, all users in one run each', async () => {
+    await fc.assert(
       fc.property(proposals, fc.integer({ min: 1, max: 200 }), (list, maxBytes) => {
         const { inputs, users: listed } = closeLedger(TIP, list, closing(maxBytes))
         expect(new Set(inputs.map(({ id }) => id)).size).toBe(inputs.length)
@@ -70,8 +70,8 @@ describe('closeLedger', () => {
     )
   })
 
-  test('takes everything when it fits', () => {
-    fc.assert(
+  test('takes everything when it fits', async () => {
+    await fc.assert(
       fc.property(proposals, (list) => {
         const ids = new Set(list.flatMap((proposal) => proposal.inputs.map(({ id }) => id)))
         expect(new Set(closeLedger(TIP, list, closing(10_000)).inputs.map(({ id }) => id))).toEqual(ids)

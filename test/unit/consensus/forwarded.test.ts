@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { LIMITS } from '../../../src/base/codec/limits.ts'
 import type { ConsensusConfig, Ledger, Proposal } from '../../../src/base/model/index.ts'
@@ -90,8 +90,8 @@ describe('forwarded inputs', () => {
     { maxLength: 30 }
   )
 
-  test('in any sequence of candidates with replays: no input twice, none after its time or before, and tips agree', () => {
-    fc.assert(
+  test('in any sequence of candidates with replays: no input twice, none after its time or before, and tips agree', async () => {
+    await fc.assert(
       fc.property(sequences, (rounds) => {
         let tip = TIP
         const forwards: Input[][] = []

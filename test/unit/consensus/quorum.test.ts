@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { liveFaults, quorumOf, safeFaults } from '../../../src/consensus/quorum.ts'
 
@@ -18,8 +18,8 @@ describe('quorum', () => {
     expect(liveFaults(n, q)).toBe(live)
   })
 
-  test('two quorums share more validators than may be silent, and a quorum is never more than all', () => {
-    fc.assert(
+  test('two quorums share more validators than may be silent, and a quorum is never more than all', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 128 }), fc.integer({ min: 67, max: 100 }), (n, threshold) => {
         const q = quorumOf(n, threshold)
         expect(q).toBeLessThanOrEqual(n)

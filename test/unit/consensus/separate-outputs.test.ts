@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { configHashOf, EMPTY_OUTPUTS_ROOT } from '../../../src/base/codec/ledger.ts'
 import type { ConfigApproval, ConsensusConfig, ExecutionResult } from '../../../src/base/model/index.ts'
@@ -78,8 +78,8 @@ describe('liars', () => {
     })
   const truth = answering('truth')
 
-  test('within the safety bound forge neither a state nor a config, although no honest results are alike', () => {
-    fc.assert(
+  test('within the safety bound forge neither a state nor a config, although no honest results are alike', async () => {
+    await fc.assert(
       fc.property(networks, fc.boolean(), ({ config, n, q, c }, forgesConfig) => {
         const lie = forgesConfig ? asking({ ...config, unl: config.unl.slice(0, 1), patch: '{}' }) : OTHER_STATE
         const liars = safeFaults(n, q)
@@ -90,8 +90,8 @@ describe('liars', () => {
     )
   })
 
-  test('within the liveness bound drop neither true outputs nor the state under differing outputs', () => {
-    fc.assert(
+  test('within the liveness bound drop neither true outputs nor the state under differing outputs', async () => {
+    await fc.assert(
       fc.property(networks, ({ config, n, q, c }) => {
         const honest = c - (n - q)
         expect(close(config, [...each(n - q), ...Array(honest).fill(truth)]).header.result).toEqual(truth)

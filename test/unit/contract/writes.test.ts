@@ -1,6 +1,6 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { DEFAULT_LIMITS } from '../../../src/contract/limits.ts'
 import { AnswerReader } from '../../../src/contract/resident/frames.ts'
@@ -109,9 +109,9 @@ describe('the frame "write"', () => {
     expect(take('write - 1\nx'.repeat(WRITE_LIMITS.frames + 1), () => {})).toThrow('limit')
   })
 
-  it('gives a reason or parts within the file, whatever its bytes are', () => {
+  it('gives a reason or parts within the file, whatever its bytes are', async () => {
     const good = bodyOf('db')
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(good.length), fc.nat(255), fc.nat(good.length), (at, byte, cut) => {
         const body = Buffer.from(good)
         body[at] = byte

@@ -1,4 +1,3 @@
-import '../../helpers/stock-globals.ts'
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { type Libp2p, stop } from '@libp2p/interface'

@@ -1,4 +1,3 @@
-import '../../helpers/stock-globals.ts'
 import { randomBytes } from 'node:crypto'
 import { circuitRelayTransport, RELAY_V2_HOP_CODEC } from '@libp2p/circuit-relay-v2'
 import { identify } from '@libp2p/identify'

@@ -1,4 +1,3 @@
-import '../../helpers/stock-globals.ts'
 import { setImmediate as turn } from 'node:timers/promises'
 import { lpStream } from '@libp2p/utils'
 import { expect, it } from 'vitest'

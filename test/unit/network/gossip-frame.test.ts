@@ -1,6 +1,5 @@
-import { encode } from 'it-length-prefixed'
-import '../../helpers/stock-globals.ts'
 import { RPC } from '@libp2p/gossipsub/message'
+import { encode } from 'it-length-prefixed'
 import { describe, expect, it } from 'vitest'
 import { splitFrame, withLength } from '../../../src/network/gossip/gossip-frame.ts'
 import { varint } from '../../helpers/varint.ts'

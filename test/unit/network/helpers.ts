@@ -1,5 +1,3 @@
-import type { LocalNode } from '../../../src/network/types.ts'
-import '../../helpers/stock-globals.ts'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { type AddressInfo, createServer } from 'node:net'
@@ -14,7 +12,7 @@ import { DEFAULT_LIMITS } from '../../../src/network/limits.ts'
 import { createNetwork } from '../../../src/network/network.ts'
 import { Peers } from '../../../src/network/peers/peers.ts'
 import { PeerScores } from '../../../src/network/scores.ts'
-import type { NetworkEvents } from '../../../src/network/types.ts'
+import type { LocalNode, NetworkEvents } from '../../../src/network/types.ts'
 import { quickDir } from '../../helpers/quick-dir.ts'
 
 export const NETWORK_ID = 'aa'.repeat(32)

@@ -1,4 +1,3 @@
-import '../../helpers/stock-globals.ts'
 import { setImmediate as turn } from 'node:timers/promises'
 import { type DCUtRServiceComponents, dcutr } from '@libp2p/dcutr'
 import type { Connection, Startable, Topology } from '@libp2p/interface'

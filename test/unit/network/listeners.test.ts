@@ -1,5 +1,4 @@
 /** The faults of libp2p's listeners and connections. half-open.test.ts and names.test.ts show that they are repaired. */
-import '../../helpers/stock-globals.ts'
 import { once } from 'node:events'
 import { createConnection, type Server, Socket } from 'node:net'
 import { type Listener, stop } from '@libp2p/interface'

@@ -1,4 +1,3 @@
-import '../../helpers/stock-globals.ts'
 import { circuitRelayServer, circuitRelayTransport, RELAY_V2_STOP_CODEC } from '@libp2p/circuit-relay-v2'
 import { identify } from '@libp2p/identify'
 import { start, stop } from '@libp2p/interface'

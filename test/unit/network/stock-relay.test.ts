@@ -1,5 +1,4 @@
 /** The faults of libp2p's relay server. relays.test.ts and relay-backpressure.test.ts show that they are repaired. */
-import '../../helpers/stock-globals.ts'
 import { setImmediate as turn } from 'node:timers/promises'
 import { circuitRelayServer } from '@libp2p/circuit-relay-v2'
 import { type PeerId, type StreamHandler, start, stop } from '@libp2p/interface'

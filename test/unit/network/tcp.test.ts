@@ -1,4 +1,3 @@
-import '../../helpers/stock-globals.ts'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'

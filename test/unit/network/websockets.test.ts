@@ -1,4 +1,3 @@
-import '../../helpers/stock-globals.ts'
 import { once } from 'node:events'
 import { createServer as createHttpServer } from 'node:http'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import type { UserProof } from '../../../src/base/model/index.ts'
 import type { Connection } from '../../../src/users/server/connection.ts'
@@ -9,9 +9,9 @@ interface TestSession {
   connection: Connection
 }
 
-it('the user list has each user once, ascending, with the proof of the oldest connection', () => {
+it('the user list has each user once, ascending, with the proof of the oldest connection', async () => {
   const step = fc.record({ user: fc.integer({ min: 0, max: 12 }), leaves: fc.boolean(), at: fc.nat() })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
       const table = new SessionTable<TestSession>()
       let open: TestSession[] = []

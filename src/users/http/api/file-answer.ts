@@ -4,12 +4,11 @@
  * See protocols/files.md.
  */
 import { createHash, randomBytes } from 'node:crypto'
-import isFresh from 'fresh'
 import { answerOfRead } from '../../../base/codec/frames.ts'
 import { tryParseJson } from '../../../base/util/json.ts'
 import { HttpError } from '../errors.ts'
 import type { Exchange } from '../exchange.ts'
-import { checkIfMatch, findRange } from '../ranges.ts'
+import { checkIfMatch, findRange, isCached } from '../ranges.ts'
 import { contractError } from './answers.ts'
 import { headersOfFile } from './file-headers.ts'
 
@@ -57,8 +56,7 @@ async function sendFile(exchange: Exchange, first: Part, ask: (start: number, le
   const headers = { 'Accept-Ranges': 'bytes', 'Cache-Control': 'private, no-cache', ETag: etag }
   const isGet = exchange.method !== 'POST'
   if (isGet) checkIfMatch(exchange, etag)
-  if (isGet && isFresh({ 'if-none-match': exchange.header('if-none-match') }, { etag }))
-    return await exchange.send(304, headers)
+  if (isGet && isCached(exchange, etag)) return await exchange.send(304, headers)
   const range = isGet ? findRange(exchange, size, etag) : null
   const { start, end } = range ?? { start: 0, end: size - 1 }
   const fetchPart = async (at: number): Promise<Uint8Array> => {

@@ -2,7 +2,7 @@
  * Builds the HTTP headers for a file that a contract serves. Users may have chosen the file's name and media type, so
  * both are sanitised: no file may run as a script or a page in the node's origin.
  */
-import contentDisposition from 'content-disposition'
+import { create as contentDisposition } from 'content-disposition'
 
 const MEDIA_TYPE = /^([\w!#$&^.+-]{1,127}\/[\w!#$&^.+-]{1,127})\s*(?:;|$)/
 const CHARSET = /;\s*charset="?([\w-]{1,40})"?\s*(?:;|$)/

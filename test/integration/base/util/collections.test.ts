@@ -1,13 +1,13 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { BoundedMap, FairQueue } from '../../../../src/base/util/collections/index.ts'
 import { collectionSizes, type Debuggable } from '../../../helpers/collection-sizes.ts'
 
 describe('BoundedMap', () => {
-  it('holds the newest entries that fit its bounds, after any operations', () => {
+  it('holds the newest entries that fit its bounds, after any operations', async () => {
     const kinds = fc.constantFrom('set', 'set', 'set', 'touch', 'touch', 'get', 'delete', 'clear')
     const steps = fc.array(fc.tuple(kinds, fc.nat(7), fc.nat(9)), { size: 'medium' })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(5), fc.option(fc.nat(25)), steps, (maxSize, max, operations) => {
         const map = new BoundedMap<number, number>(maxSize, max === null ? undefined : { max, of: (value) => value })
         let model: [number, number][] = []
@@ -47,8 +47,8 @@ describe('FairQueue', () => {
     return { queue, groups, most: Math.max(0, ...groups.map(({ length }) => length)) }
   }
 
-  it('serves one item of each owner in turn', () => {
-    fc.assert(
+  it('serves one item of each owner in turn', async () => {
+    await fc.assert(
       fc.property(arrivals, (owners) => {
         const { queue, groups } = fill(owners)
         const rounds = owners.flatMap((_, round) => groups.flatMap((items) => items[round] ?? []))
@@ -58,8 +58,8 @@ describe('FairQueue', () => {
     )
   })
 
-  it('evicts the oldest item among the largest owners', () => {
-    fc.assert(
+  it('evicts the oldest item among the largest owners', async () => {
+    await fc.assert(
       fc.property(arrivals, (owners) => {
         const { queue } = fill(owners)
         let left = [...owners.keys()]
@@ -75,8 +75,8 @@ describe('FairQueue', () => {
     )
   })
 
-  it('evicts the newest item of the largest owner, unless the claimant would overtake that owner', () => {
-    fc.assert(
+  it('evicts the newest item of the largest owner, unless the claimant would overtake that owner', async () => {
+    await fc.assert(
       fc.property(arrivals, fc.option(fc.nat(4), { nil: undefined }), (owners, claimant) => {
         const { queue, groups, most } = fill(owners)
         const overtakes = claimant !== undefined && owners.filter((owner) => owner === claimant).length + 1 > most - 1

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { inputIdOf } from '../../../../src/base/codec/input-id.ts'
 import type { ProposalUser } from '../../../../src/base/model/index.ts'
@@ -58,9 +58,9 @@ const step = fc.oneof(
 )
 
 describe('pending inputs', () => {
-  it('lose nothing, repeat nothing, keep each session in order, stay in their bounds', () => {
+  it('lose nothing, repeat nothing, keep each session in order, stay in their bounds', async () => {
     const limits = { inputBytes: 60, userInputs: 10, userBytes: 300, inputs: 40, bytes: 1_000 }
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
         const pool = new PendingInputs(limits)
         const ordinals = new Map<string, number>()

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { type Job, type Ledger, limits } from '../../../../src/sdk/node/api.ts'
 import { IS_LONG } from '../../../helpers/long.ts'
@@ -110,7 +110,7 @@ describe('jobs and requests', () => {
   it('take effect as in a plain sorted queue, whatever halts and fails', { timeout: 3_600_000 }, async () => {
     limits.jobs = 20
     const seen = { runs: 0, refusals: 0, failures: 0 }
-    const property = fc.asyncProperty(fc.array(step, { minLength: 3, maxLength: 6 }), async (steps) => {
+    const property = fc.property(fc.array(step, { minLength: 3, maxLength: 6 }), async (steps) => {
       const network = start()
       const sent = [...steps.flatMap(({ requests }) => requests), 'end']
       for (const { requests, pause, holdsInputs } of steps) {

@@ -145,7 +145,7 @@ async function look(network: Network, peers: string[], isDone: (look: Look) => b
     onRepaired: () => {},
     onOutputsLost: (seq) => lostOutputs.push(seq)
   })
-  scrub.start()
+  void scrub.start()
   await vi.waitFor(() => expect(isDone({ warnings, scrub, lostOutputs })).toBe(true), { timeout: 40_000, interval: 20 })
   await scrub.stop()
   return { warnings, scrub, lostOutputs }

@@ -62,7 +62,7 @@ async function open() {
   const scrub = async (ledger = async () => {}) => {
     const executor = { betweenLedgers: (work: () => Promise<void>) => ledger().then(work) }
     const running = new StateScrub({ state, stateRepair, executor, backlog: { yieldToReturn: async () => {} }, log })
-    running.start()
+    void running.start()
     await vi.waitFor(() => expect(lines.length - warnings().length).toBe(2), { timeout: 50_000, interval: 10 })
     await running.stop()
   }

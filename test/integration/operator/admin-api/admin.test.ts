@@ -490,7 +490,7 @@ describe('one node for a directory', () => {
   it('gives the lock of a killed process back', async () => {
     const lockModule = new URL('../../../../src/base/system/directory-lock.ts', import.meta.url).href
     const script = `import(${JSON.stringify(lockModule)}).then(async (m) => { globalThis.lock = await m.acquireNodeLock(${JSON.stringify(dir)}); console.log('held'); setInterval(() => {}, 1000) })`
-    const child = spawn(process.execPath, ['--import', 'tsx', '-e', script], { stdio: ['ignore', 'pipe', 'inherit'] })
+    const child = spawn(process.execPath, ['-e', script], { stdio: ['ignore', 'pipe', 'inherit'] })
     try {
       await once(child.stdout, 'data')
       await expect(acquireNodeLock(dir)).rejects.toMatchObject({

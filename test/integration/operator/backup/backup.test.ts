@@ -17,7 +17,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { genesisLedger, outputsRootOf } from '../../../../src/base/codec/index.ts'
 import { blake3, createKeyPair } from '../../../../src/base/crypto/index.ts'
@@ -879,7 +879,7 @@ describe('a file that is no good backup', () => {
     await goodParts()
     const good = await readFile(fileOf('backup'))
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.tuple(fc.nat(good.length - 38), fc.integer({ min: 0, max: 255 })), { minLength: 1, maxLength: 4 }),
         async (changes) => {
           const altered = Buffer.from(good)

@@ -1,6 +1,6 @@
 import { readdir, readFile, stat, symlink, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { encodeGenesis, encodeLedgerRecord, encodeOutputList } from '../../../../src/base/codec/index.ts'
 import { blake3 } from '../../../../src/base/crypto/index.ts'
@@ -344,7 +344,7 @@ describe('a file that is no good export', () => {
     const good = await readFile(`${file}2`)
     const target = await open()
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.tuple(fc.nat(good.length - 38), fc.integer({ min: 0, max: 255 })), { minLength: 1, maxLength: 4 }),
         fc.boolean(),
         async (changes, resealed) => {
@@ -383,7 +383,7 @@ describe('a file that is no good export', () => {
 
 describe('round trips', () => {
   it('keep every ledger, wherever the config changes and the file begins and ends', async () => {
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.uniqueArray(fc.integer({ min: 1, max: 30 }), { maxLength: 6 }),
       fc.integer({ min: 1, max: 30 }),
       fc.integer({ min: 0, max: 30 }),

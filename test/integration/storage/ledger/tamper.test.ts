@@ -421,7 +421,7 @@ describe('a damaged table that LevelDB merges', () => {
   async function damageTable(): Promise<void> {
     for (const name of (await readdir(dir.path)).filter((name) => name.endsWith('.ldb'))) {
       const bytes = await readFile(`${dir.path}/${name}`)
-      const at = bytes.lastIndexOf('fe0100'.repeat(100), undefined, 'hex')
+      const at = bytes.lastIndexOf('fe0100'.repeat(100), 'hex')
       if (at >= 0) return await writeFile(`${dir.path}/${name}`, bytes.fill(0, at, at + 300))
     }
     throw new Error('no table has the value')

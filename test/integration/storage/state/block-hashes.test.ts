@@ -1,5 +1,5 @@
 import fs from 'node:fs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { BLAKE3 } from '../../../../src/base/crypto/blake3-library.ts'
 import { type WrittenFile, writeParts } from '../../../../src/base/system/file-writes.ts'
@@ -42,10 +42,10 @@ function expectRight({ hashes, plain }: Version): void {
 }
 
 describe('the hashes of blocks', () => {
-  it('follow any changes, tell where versions differ, and leave older versions as they were', () => {
+  it('follow any changes, tell where versions differ, and leave older versions as they were', async () => {
     const place = fc.oneof(fc.constantFrom(0, 1, 2, 63, 64, 65, 1023, 1024, 1025, 2048, 2049), fc.nat(3200))
     const steps = fc.array(fc.tuple(place, fc.array(place, { maxLength: 4 })), { minLength: 2, maxLength: 6 })
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (changes) => {
         const versions = [NOTHING]
         for (const [count, blocks] of changes) versions.push(change(versions.at(-1)!, count, blocks))

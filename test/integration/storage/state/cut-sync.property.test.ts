@@ -1,6 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { BLOCK_BYTES, type FetchChunks, type StateStore, syncState } from '../../../../src/storage/state/index.ts'
 import { IS_LONG } from '../../../helpers/long.ts'
@@ -84,7 +84,7 @@ function tearStaged(dir: string, from: number): void {
 
 it('makes the wanted state out of whatever cut copies of others have left', async () => {
   await fc.assert(
-    fc.asyncProperty(rounds, fc.nat(40), async (turns, indexedBlocks) => {
+    fc.property(rounds, fc.nat(40), async (turns, indexedBlocks) => {
       const from = new Sandbox(quickDir(500_000_000))
       const to = new Sandbox(quickDir(500_000_000))
       try {

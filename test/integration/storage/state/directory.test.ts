@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { Pacer } from '../../../../src/base/util/pacer.ts'
 import { updateDir } from '../../../../src/storage/state/tree/directory.ts'
@@ -14,7 +14,7 @@ const edit = fc.record({
 })
 
 it('updates a directory to the entries, differences and hash of a plain listing', async () => {
-  const property = fc.asyncProperty(fc.array(edit, { minLength: 8 }), async (edits) => {
+  const property = fc.property(fc.array(edit, { minLength: 8 }), async (edits) => {
     const model = new Map<string, TreeNode>()
     let dir = EMPTY_DIR
     for (const [turn, { first, count, stride, targetBytes }] of edits.entries()) {

@@ -1,6 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
 import { SnapshotJournal } from '../../../../src/storage/state/snapshot/journal.ts'
 import { StateStore } from '../../../../src/storage/state/store.ts'
@@ -16,7 +16,7 @@ const copyTree = (from: string, to: string) => {
 it('brings a snapshot from any state on the way to the last root of the journal, as after a power failure', async () => {
   const rounds = fc.array(fc.array(mutation, { minLength: 1, maxLength: 8 }), { minLength: 2, maxLength: 6 })
   await fc.assert(
-    fc.asyncProperty(rounds, fc.nat(), fc.boolean(), async (steps, pick, withLarge) => {
+    fc.property(rounds, fc.nat(), fc.boolean(), async (steps, pick, withLarge) => {
       const box = new Sandbox(quickDir(2 ** 30))
       try {
         const store = await box.open()

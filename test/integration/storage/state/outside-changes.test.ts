@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { measureDisk } from '../../../../src/base/system/disk-room.ts'
 import { ENTRIES_MAX } from '../../../../src/base/util/set-aside.ts'
@@ -373,7 +373,7 @@ it('keeps drawn changes from outside out of every result, and loses none of thei
   const ledger = fc.record({ before: pause, own: edits, after: pause, isAgreed: fc.boolean() })
   type Edits = { name: string; deletes: boolean }[]
   await fc.assert(
-    fc.asyncProperty(fc.array(ledger, { minLength: 1, maxLength: 5 }), async (ledgers) => {
+    fc.property(fc.array(ledger, { minLength: 1, maxLength: 5 }), async (ledgers) => {
       const [site, undisturbed] = [await new Site().found(), await new Site().found()]
       const written: string[] = []
       const apply = ({ box }: Site, list: Edits, text: string) => {

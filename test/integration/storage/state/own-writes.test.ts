@@ -1,6 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { type WrittenFile, writeParts } from '../../../../src/base/system/file-writes.ts'
 import { BLOCK_BYTES, hashState } from '../../../../src/storage/state/index.ts'
@@ -104,7 +104,7 @@ describe("a scan after the node's own writes", NEEDS_LINUX, () => {
       size: fc.integer({ min: FILE_BYTES - 3 * BLOCK_BYTES, max: FILE_BYTES + 3 * BLOCK_BYTES }),
       isAgreed: fc.oneof({ arbitrary: fc.constant(true), weight: 3 }, fc.constant(false))
     })
-    for (const { outside, offsets, size, isAgreed } of fc.sample(ledger, { numRuns: RUNS, seed: 1 })) {
+    for (const { outside, offsets, size, isAgreed } of await fc.sample(ledger, { numRuns: RUNS, seed: 1 })) {
       if (outside !== null) writeOutside(outside)
       const { root } = await scan(await write(offsets, size))
       await (isAgreed ? store.commit(root) : store.rollback())

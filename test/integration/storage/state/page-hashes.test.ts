@@ -1,5 +1,5 @@
 import fs from 'node:fs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { BLOCK_PAGES, blake3, PAGE_BYTES, PAGE_VALUES_BYTES, PageHasher } from '../../../../src/base/crypto/index.ts'
 import { type WrittenFile, writeParts } from '../../../../src/base/system/file-writes.ts'
@@ -106,7 +106,7 @@ describe('a scan after the node has written pages', NEEDS_LINUX, () => {
       isAgreed: rarely(true, fc.constant(false))
     })
     let unread = 0
-    for (const { unscanned, places, size, isAgreed } of fc.sample(ledger, { numRuns: RUNS, seed: 1 })) {
+    for (const { unscanned, places, size, isAgreed } of await fc.sample(ledger, { numRuns: RUNS, seed: 1 })) {
       if (unscanned !== null) await write([unscanned])
       const { root, hashedBytes, changed } = await scan(places, size)
       if (changed && hashedBytes === 0) unread++

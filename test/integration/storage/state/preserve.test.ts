@@ -1,6 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { Hash } from '../../../../src/base/model/index.ts'
 import type { WrittenFile } from '../../../../src/base/system/file-writes.ts'
@@ -124,7 +124,7 @@ describe('a ledger’s state', () => {
       end: fc.constantFrom('commit', 'commit', 'commit', 'write back', 'rollback', 'cut'),
       isRead: fc.boolean()
     })
-    for (const steps of fc.sample(fc.array(step, { minLength: 12, maxLength: 12 }), {
+    for (const steps of await fc.sample(fc.array(step, { minLength: 12, maxLength: 12 }), {
       numRuns: IS_LONG ? 200 : 4,
       seed: 1
     })) {

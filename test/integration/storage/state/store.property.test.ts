@@ -1,6 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { makeDir } from '../../../../src/storage/state/tree/directory.ts'
 import { compareNames } from '../../../../src/storage/state/tree/name-map.ts'
@@ -45,7 +45,7 @@ const mutations = fc.array(mutation, { minLength: 1, maxLength: 12 })
 describe('state store, any sequence of changes', () => {
   it('an incremental scan finds the root of a full one, whatever the order of creation', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(mutations, { minLength: 1, maxLength: 4 }), fc.boolean(), async (steps, reverse) => {
+      fc.property(fc.array(mutations, { minLength: 1, maxLength: 4 }), fc.boolean(), async (steps, reverse) => {
         await withBox(async (box) => {
           const store = await box.open()
           for (const step of steps) {
@@ -68,7 +68,7 @@ describe('state store, any sequence of changes', () => {
       })
     )
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { minLength: 3, maxLength: 14 }), async (steps) => {
+      fc.property(fc.array(step, { minLength: 3, maxLength: 14 }), async (steps) => {
         await withBox(async (box) => {
           let store = await box.open()
           let agreed: Record<string, string> = {}
@@ -116,7 +116,7 @@ describe('listing', () => {
 
   it('is read as it was written, in the order of bytes', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.tuple(name, node)), async (entries) => {
+      fc.property(fc.array(fc.tuple(name, node)), async (entries) => {
         const dir = await makeDir(new Map(entries))
         const names = [...dir.children.keys()]
         expect(names).toEqual([...names].sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b))))
@@ -129,15 +129,15 @@ describe('listing', () => {
     )
   })
 
-  it('orders names as their UTF-8 bytes', () => {
-    fc.assert(
+  it('orders names as their UTF-8 bytes', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'binary' }), fc.string({ unit: 'binary' }), (a, b) => {
         expect(Math.sign(compareNames(a, b))).toBe(Buffer.compare(Buffer.from(a), Buffer.from(b)))
       })
     )
   })
 
-  it('refuses whatever is not a listing', () => {
+  it('refuses whatever is not a listing', async () => {
     const entry = (kind: number, nameBytes: Buffer, rest: Buffer) =>
       Buffer.concat([Buffer.from([kind, nameBytes.length]), nameBytes, rest])
     const body = Buffer.alloc(40)
@@ -162,7 +162,7 @@ describe('listing', () => {
     ]
     for (const listing of bad)
       expect(() => decodeListing(listing, 0)).toThrow(expect.objectContaining({ code: 'bad-chunk' }))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 200 }), (bytes) => {
         try {
           decodeListing(bytes, 1)

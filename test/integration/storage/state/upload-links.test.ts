@@ -1,6 +1,6 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { ReplicaPool } from '../../../../src/engine/replication/leases/replica-pool.ts'
 import { hashState, Replica, type StateStore } from '../../../../src/storage/state/index.ts'
@@ -84,7 +84,7 @@ describe('the uploads of replicas', () => {
       reader: fc.nat(2),
       end: fc.constantFrom('commit', 'writeBack', 'rollback')
     })
-    const property = fc.asyncProperty(fc.array(step, { minLength: 12, maxLength: 20 }), async (steps) => {
+    const property = fc.property(fc.array(step, { minLength: 12, maxLength: 20 }), async (steps) => {
       const { box, state, upload, addReplica } = await open(2, 70_000)
       const replicas = [await addReplica(), await addReplica(), await addReplica()]
       const roots: (string | null)[] = replicas.map(() => state.committedRoot)

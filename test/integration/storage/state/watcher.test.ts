@@ -1,7 +1,7 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import koffi from 'koffi'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { Inotify, isNotifying } from '../../../../src/base/system/inotify.ts'
@@ -167,7 +167,7 @@ describe('a watched state', needs('ext4, XFS or Btrfs', isPossible), () => {
       ahead: fc.constantFrom('nothing', 'watch', 'scrub', 'restart'),
       isSettled: fc.nat(3).map((value) => value > 0)
     })
-    const property = fc.asyncProperty(fc.array(step, { minLength: 8, maxLength: 16 }), async (steps) => {
+    const property = fc.property(fc.array(step, { minLength: 8, maxLength: 16 }), async (steps) => {
       await tearDown()
       await setUp()
       nextName = 0

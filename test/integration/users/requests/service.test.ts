@@ -118,7 +118,7 @@ class Node {
   #closed(ledger: Ledger) {
     this.stored.set(ledger.header.seq, ledger)
     this.status.tip.seq = ledger.header.seq
-    this.service.ledgerClosed(ledger, 0, null as never)
+    void this.service.ledgerClosed(ledger, 0, null as never)
     return ledger.header
   }
 }

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { encodeConsensusConfig, plainOutputsRootOf } from '../../../../src/base/codec/index.ts'
 import { blake3Hex, type Signer } from '../../../../src/base/crypto/index.ts'
@@ -364,7 +364,7 @@ describe('in random histories', () => {
   it('every receipt verifies, and none that is altered or has a part of another', {
     timeout: IS_LONG ? 600_000 : 120_000
   }, async () => {
-    const property = fc.asyncProperty(history, async (drawn) => {
+    const property = fc.property(history, async (drawn) => {
       const { early, late, options } = await play(drawn, 'ours')
       const foreign = await play(drawn, 'theirs')
       const honest = [...early, ...late]

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { CONFIG_RANGES } from '../../../../src/base/codec/index.ts'
 import { targetOfApproval } from '../../../../src/base/model/approval-target.ts'
 import type {

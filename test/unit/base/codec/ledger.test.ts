@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
 import {
   bytesToHex,
@@ -84,18 +84,18 @@ const valid: Record<string, fc.Arbitrary<Uint8Array>> = {
 }
 
 describe('encoding and decoding', () => {
-  it('gives back every value', () => {
+  it('gives back every value', async () => {
     const check = <T>(values: fc.Arbitrary<T>, encode: (value: T) => Uint8Array, decode: (bytes: Uint8Array) => T) =>
       fc.assert(fc.property(values, (value) => void expect(plain(decode(encode(value)))).toEqual(plain(value))))
-    check(arbitrary.config, encodeConsensusConfig, decodeConsensusConfig)
-    check(arbitrary.genesis, encodeGenesis, decodeGenesis)
-    check(arbitrary.header, encodeLedgerHeader, decodeLedgerHeader)
-    check(arbitrary.body, encodeLedgerBody, decodeLedgerBody)
-    check(arbitrary.outputs, encodeOutputList, decodeOutputList)
+    await check(arbitrary.config, encodeConsensusConfig, decodeConsensusConfig)
+    await check(arbitrary.genesis, encodeGenesis, decodeGenesis)
+    await check(arbitrary.header, encodeLedgerHeader, decodeLedgerHeader)
+    await check(arbitrary.body, encodeLedgerBody, decodeLedgerBody)
+    await check(arbitrary.outputs, encodeOutputList, decodeOutputList)
   })
 
-  it('gives back whole records under their UNL', () => {
-    fc.assert(
+  it('gives back whole records under their UNL', async () => {
+    await fc.assert(
       fc.property(
         arbitrary.header,
         arbitrary.body,
@@ -110,8 +110,8 @@ describe('encoding and decoding', () => {
     )
   })
 
-  it('puts a body together from its two parts', () => {
-    fc.assert(
+  it('puts a body together from its two parts', async () => {
+    await fc.assert(
       fc.property(arbitrary.body, (body) => {
         const parts = Buffer.concat([encodeUsersPart(body.users), encodeInputsPart(body)])
         expect(parts.equals(encodeLedgerBody(body))).toBe(true)
@@ -122,16 +122,16 @@ describe('encoding and decoding', () => {
 })
 
 describe('hostile bytes', () => {
-  it.each(Object.keys(CODECS))('%s: random bytes are refused with a typed error or are canonical', (name) => {
-    fc.assert(
+  it.each(Object.keys(CODECS))('%s: random bytes are refused with a typed error or are canonical', async (name) => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => void outcome(name, bytes)),
       { numRuns: 500 }
     )
   })
 
-  it.each(Object.keys(valid))('%s: changed bytes are refused with a typed error or are canonical', (name) => {
+  it.each(Object.keys(valid))('%s: changed bytes are refused with a typed error or are canonical', async (name) => {
     const change = fc.tuple(fc.nat(), fc.integer({ min: 1, max: 255 }))
-    fc.assert(
+    await fc.assert(
       fc.property(valid[name] as fc.Arbitrary<Uint8Array>, change, ([...bytes], [at, mask]) => {
         if (bytes.length === 0) return
         const changed = Uint8Array.from(bytes)
@@ -143,8 +143,10 @@ describe('hostile bytes', () => {
     )
   })
 
-  it.each(Object.keys(CODECS))('%s: what is added at the end is refused', (name) => {
-    const bytes = fc.sample((valid[name] ?? fc.constant(new Uint8Array(0))) as fc.Arbitrary<Uint8Array>, 20)
+  it.each(Object.keys(CODECS))('%s: what is added at the end is refused', async (name) => {
+    const bytes = await fc.sample((valid[name] ?? fc.constant(new Uint8Array(0))) as fc.Arbitrary<Uint8Array>, {
+      numRuns: 20
+    })
     for (const good of bytes) {
       // An unknown field, which a plain protobuf decoder skips.
       expect(outcome(name, Buffer.concat([good, Buffer.from('f80701', 'hex')]))).toBe('not-canonical')
@@ -184,9 +186,11 @@ describe('hostile bytes', () => {
   })
 })
 
-describe('values that are not allowed', () => {
-  const [header] = fc.sample(arbitrary.header, { numRuns: 1, seed: 1 }) as [LedgerHeader]
-  const [config] = fc.sample(arbitrary.config, { numRuns: 1, seed: 1 }) as [ReturnType<typeof decodeConsensusConfig>]
+describe('values that are not allowed', async () => {
+  const [header] = (await fc.sample(arbitrary.header, { numRuns: 1, seed: 1 })) as [LedgerHeader]
+  const [config] = (await fc.sample(arbitrary.config, { numRuns: 1, seed: 1 })) as [
+    ReturnType<typeof decodeConsensusConfig>
+  ]
 
   it.each([
     [{ seq: -1 }, 'seq'],

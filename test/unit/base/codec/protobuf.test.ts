@@ -1,5 +1,5 @@
 import { readdirSync } from 'node:fs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import protobuf from 'protobufjs'
 import { describe, expect, it } from 'vitest'
 import { CodecError, decodeCanonical } from '../../../../src/base/codec/canonical.ts'
@@ -45,7 +45,7 @@ describe.each(readdirSync('protocols').filter((name) => name.endsWith('.proto'))
     const ours: Record<string, MessageType<Message>> = await import(
       `../../../../src/base/codec/pb/${file.slice(0, -6)}.ts`
     )
-    const edits = fc.sample(fc.tuple(fc.nat(), fc.nat(2), fc.array(fc.nat(255), { maxLength: 2 })), {
+    const edits = await fc.sample(fc.tuple(fc.nat(), fc.nat(2), fc.array(fc.nat(255), { maxLength: 2 })), {
       seed: 1,
       numRuns: 12
     })
@@ -53,7 +53,7 @@ describe.each(readdirSync('protocols').filter((name) => name.endsWith('.proto'))
     expect(messages.options).toEqual({ go_package: 'hp-p2p/pb' })
     for (const reference of messages.nestedArray as protobuf.Type[]) {
       const type = ours[reference.name]!
-      for (const message of fc.sample(messagesOf(reference), { seed: 1, numRuns: 20 })) {
+      for (const message of await fc.sample(messagesOf(reference), { seed: 1, numRuns: 20 })) {
         const bytes = type.encode(message)
         expect(hex(bytes), reference.name).toBe(hex(reference.encode({ ...message }).finish()))
         expect(type.decode(bytes)).toMatchObject(message)

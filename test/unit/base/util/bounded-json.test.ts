@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { decodeInputContainer } from '../../../../src/base/codec/index.ts'
 import { parseLogLine } from '../../../../src/base/logs/entry.ts'
@@ -41,9 +41,9 @@ function isAccepted(text: string): boolean {
 }
 
 describe('JSON of strangers', () => {
-  it('is recognised exactly as JSON.parse would', () => {
+  it('is recognised exactly as JSON.parse would', async () => {
     const property = fc.property(fc.oneof(soup, nearlyJson), (text) => isJson(text) === isAccepted(text))
-    fc.assert(property, { numRuns: 3000 })
+    await fc.assert(property, { numRuns: 3000 })
     const samples = [
       '[1,]',
       '{"a":1,}',
@@ -62,11 +62,11 @@ describe('JSON of strangers', () => {
   })
 
   // Released validators count in this way, and their verdict on a signed input must stay ours.
-  it('is measured as by a scan of each character', () => {
+  it('is measured as by a scan of each character', async () => {
     const outsideOf = (text: string): number => text.replace(/"(\\.?|[^"\\])*"?/gs, '"').length
     const fits = (text: string, structure: number) => fitsJsonBounds(text, { structure, depth: 1000 })
     const isExact = (text: string) => text === '' || (fits(text, outsideOf(text)) && !fits(text, outsideOf(text) - 1))
-    fc.assert(fc.property(fc.oneof(soup, nearlyJson), isExact), { numRuns: 2000 })
+    await fc.assert(fc.property(fc.oneof(soup, nearlyJson), isExact), { numRuns: 2000 })
   })
 
   it('is parsed only within its bounds, which ignore the content of strings', () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { findDifferingRanges } from '../../../../src/base/util/differing-ranges.ts'
 
@@ -15,9 +15,9 @@ it('finds nothing in equal bytes, and joins only differences that lie close toge
   ])
 })
 
-it('gives ranges that turn the old bytes into the new ones, at any length and alignment', () => {
+it('gives ranges that turn the old bytes into the new ones, at any length and alignment', async () => {
   const length = fc.oneof(fc.nat(20), fc.nat(150_000), fc.integer({ min: 65_530, max: 65_540 }))
-  fc.assert(
+  await fc.assert(
     fc.property(length, length, fc.array(fc.nat(), { maxLength: 9 }), fc.nat(3), (newBytes, oldBytes, flips, shift) => {
       const old = Buffer.alloc(oldBytes, 'pattern')
       const data = Buffer.alloc(shift + newBytes)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { traceRollbacks } from '../../../../src/governance/deploy/history.ts'
 import type { Deployment } from '../../../../src/operator/admin-api/index.ts'
@@ -17,8 +17,8 @@ it.each([
   expect(traceRollbacks(historyOf([...hashes]))).toEqual({ before, abandoned: new Map(Object.entries(abandoned)) })
 })
 
-it('going back as advised never returns to a program that was left, and ends at the original', () => {
-  fc.assert(
+it('going back as advised never returns to a program that was left, and ends at the original', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.constantFrom(...'oabcd')), (deployed) => {
       const hashes = ['o', ...deployed]
       const left = new Set(traceRollbacks(historyOf(hashes)).abandoned.keys())

@@ -1,6 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { makeBytes } from './helpers.ts'
 
 /** A random change of a directory tree; names are few, so that changes meet. */

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { encodeFrame, type Frame, isFrame, splitFrames } from '../../../../src/base/codec/frames.ts'
 import {
@@ -39,17 +39,17 @@ describe('frames of signed requests', () => {
     .array(fc.constantFrom(0x1e, 0x0a, 0x5c, 0x6e, 0x73, 0x20, 0xff), { maxLength: 8 })
     .map((bytes) => Uint8Array.from(bytes))
 
-  it("are those of the client library's requests", () => {
+  it("are those of the client library's requests", async () => {
     const check = (messages: Uint8Array[], first: number) => {
       const frames = messages.map((payload, index) =>
         encodeFrame({ id: idOf(first + index), kind: 'request', payload })
       )
       expect(new RequestFrames(HASH).encode(messages, first)).toEqual(Buffer.concat(frames))
     }
-    fc.assert(fc.property(fc.array(payload), fc.nat(65_500), check), { seed: 1 })
+    await fc.assert(fc.property(fc.array(payload), fc.nat(65_500), check), { seed: 1 })
   })
 
-  it('are answered by the frames that the client library would find first, in any output', () => {
+  it('are answered by the frames that the client library would find first, in any output', async () => {
     const id = fc.constantFrom(
       idOf(0),
       idOf(1),
@@ -77,7 +77,7 @@ describe('frames of signed requests', () => {
         .map(([number, { kind, payload }]): Frame => ({ id: idOf(number), kind, payload: new Uint8Array(payload) }))
       expect(given).toEqual(expected)
     }
-    fc.assert(fc.property(fc.array(piece, { maxLength: 30, size: 'max' }), check), { seed: 1, numRuns: 500 })
+    await fc.assert(fc.property(fc.array(piece, { maxLength: 30, size: 'max' }), check), { seed: 1, numRuns: 500 })
   })
 })
 

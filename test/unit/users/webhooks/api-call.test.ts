@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { posix } from 'node:path'
 import { unescape as decode } from 'node:querystring'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { InvalidCall, parseCall } from '../../../../src/users/webhooks/api-call.ts'
 
@@ -29,13 +29,13 @@ it('nests the fields of a form, and rounds no number', () => {
   expect(String(json?.body)).toBe('{"n": 12345678901234567890}')
 })
 
-it('sends exactly the JSON that was given', () => {
+it('sends exactly the JSON that was given', async () => {
   const isSent = (inner: unknown, context: unknown) =>
     [
       { context, json: [inner] },
       { json: [inner], context }
     ].every((value) => String(callOf(value).content?.body) === JSON.stringify([inner]))
-  fc.assert(fc.property(fc.jsonValue(), fc.jsonValue(), isSent), { ...RUNS, numRuns: RUNS.numRuns / 10 })
+  await fc.assert(fc.property(fc.jsonValue(), fc.jsonValue(), isSent), { ...RUNS, numRuns: RUNS.numRuns / 10 })
 })
 
 it('refuses what is not a call, and whatever would override the operator', () => {
@@ -91,7 +91,7 @@ it("sends no JSON that the operator's Content-Type would turn into unchecked for
   expect(callAs('application/vnd.api+json', json)).not.toThrow()
 })
 
-it("keeps every call below the operator's URL, however a server reads it", () => {
+it("keeps every call below the operator's URL, however a server reads it", async () => {
   const tricks =
     '. .. / // \\ %2e %2F %252e %5c % ; ? # @ : & = + ． ‥ ／ ％ \r\n \t \0 \ud800 \u200b http: api_key'.split(' ')
   const atom = fc.oneof(
@@ -133,7 +133,7 @@ it("keeps every call below the operator's URL, however a server reads it", () =>
     for (const path of [called.pathname, carelessly(called.pathname)])
       expect(`${path}/`.startsWith(base.pathname.replace(/\/?$/, '/')), path).toBe(true)
   }
-  fc.assert(fc.property(bases, value, staysBelow), RUNS)
+  await fc.assert(fc.property(bases, value, staysBelow), RUNS)
   expect(accepted).toBeGreaterThan(RUNS.numRuns / 5)
   // Random text rarely spells a disguised `..` and nothing else that is refused, so these are all tried.
   for (const dots of ['..', '%2e%2e', '‥', '％2e．'])

@@ -8,13 +8,13 @@
  * The cache is executed as code. It is therefore used only if its digest matches this source and this build of Node.js,
  * and in the user's folder only if nobody else can write there. Any failure falls back to compiling.
  */
-import crypto = require('node:crypto')
-import fs = require('node:fs')
-import nodeModule = require('node:module')
-import os = require('node:os')
-import path = require('node:path')
-import v8 = require('node:v8')
-import vm = require('node:vm')
+import crypto from 'node:crypto'
+import fs from 'node:fs'
+import nodeModule from 'node:module'
+import os from 'node:os'
+import path from 'node:path'
+import v8 from 'node:v8'
+import vm from 'node:vm'
 
 const DIGEST_BYTES = 32
 /** One process runs only a part of the program. This many processes in a row add their part to the cache. */
@@ -47,7 +47,7 @@ function isOwn(folder: string): boolean {
  * Names the cache for this build of Node.js and its flags. V8's own tag is not enough: releases of Node.js that patch V8
  * share a tag, accept each other's code, and crash on it. Builds of one release differ in their program file.
  */
-function nameOf(kind: string): string {
+export function nameOf(kind: string): string {
   const program = attempt(() => fs.statSync(process.execPath))
   // Archives and container images keep only whole seconds.
   const build = [process.execPath, program?.size, Math.floor((program?.mtimeMs ?? 0) / 1000)]
@@ -109,12 +109,12 @@ function findOwnFolder(): string | null {
 }
 
 /**
- * @param file a script that is one function, of what CommonJS gives a module. It cannot use `import()`, which Node.js 20
- * refuses in cached code.
+ * @param file a script that is one function, of what CommonJS gives a module. It cannot use `import()`, for
+ * which a script has no loader.
  * @param kind names the cache. A short command would lose time by loading all that a node has compiled.
  * @param ownFolder of the user, for a program that is installed where its user may not write
  */
-function load(file: string, kind: string, ownFolder = findOwnFolder()): Compiled {
+export function load(file: string, kind: string, ownFolder = findOwnFolder()): Compiled {
   const source = fs.readFileSync(file)
   const name = nameOf(kind)
   // V8 itself checks only the length of the source.
@@ -161,5 +161,3 @@ function load(file: string, kind: string, ownFolder = findOwnFolder()): Compiled
     }
   }
 }
-
-export = { load, nameOf }

@@ -1,4 +1,4 @@
-import tty = require('node:tty')
+import tty from 'node:tty'
 
 /** By this time, a signal that arrived during the startup of Node.js has taken effect, even on a busy machine. */
 const RECHECK_MS = 1000
@@ -16,9 +16,9 @@ function closeDebugger(): void {
 
 /**
  * Replaces the default signal actions that would expose the secret key through a debugger or a core dump, or would kill
- * a node needlessly. bin.cts calls it before the program is loaded. Clean shutdown is left to signals.ts.
+ * a node needlessly. bin.ts calls it before the program is loaded. Clean shutdown is left to signals.ts.
  */
-function guardSignals(isNode: boolean): void {
+export function guardSignals(isNode: boolean): void {
   const ignore = (): void => {}
   // Log rotation sends these. Without a listener, the first opens a debugger for every user of the machine.
   process.on('SIGUSR1', ignore).on('SIGUSR2', ignore)
@@ -37,5 +37,3 @@ function guardSignals(isNode: boolean): void {
     setTimeout(closeDebugger, RECHECK_MS).unref()
   })
 }
-
-export = { guardSignals }

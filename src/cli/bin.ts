@@ -1,20 +1,20 @@
 #!/usr/bin/env node
 /**
  * The `hp-p2p` executable. It does the few things that must happen before the program loads: it guards the signals,
- * sizes the thread pool, and then runs the bundle of main.ts from V8's code cache (start/compiled.cts).
+ * sizes the thread pool, and then runs the bundle of main.ts from V8's code cache (start/compiled.ts).
  *
- * It avoids syntax that Node.js 12 cannot parse, so that an old Node.js is told which version is needed.
+ * scripts/bundle.mjs makes it a CommonJS file that Node.js 12 can parse, so that an old Node.js is told which version
+ * is needed.
  */
-require('./start/check-platform.cjs')
-
-import guard = require('./start/guard-signals.cjs')
+import './start/check-platform.cjs'
+import { guardSignals } from './start/guard-signals.ts'
 
 const isNode = ['run', 'join'].includes(process.argv[2] || '')
-guard.guardSignals(isNode)
+guardSignals(isNode)
 
 // These are loaded only now, so that the signals are guarded as early as possible.
-import path = require('node:path')
-import compiled = require('./start/compiled.cjs')
+const path: typeof import('node:path') = require('node:path')
+const compiled: typeof import('./start/compiled.ts') = require('./start/compiled.ts')
 
 // libuv reads the size of its thread pool when the first ES module loads, so only a CommonJS file can set it. With the
 // default of four threads, synced writes to disk would queue behind each other.
