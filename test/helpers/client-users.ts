@@ -5,6 +5,7 @@ import { HotPocketClient, HotPocketClientError } from '../../src/client/node.ts'
 import { toJson } from '../../src/sdk/node/exact-json.ts'
 import { callCli } from './call-cli.ts'
 import { onCleanup } from './cleanup.ts'
+import { findPython } from './python.ts'
 import { PATIENCE_MS } from './wait.ts'
 
 export interface Call {
@@ -117,7 +118,7 @@ export const JAVASCRIPT_USER: ClientUser = {
 export function startPythonUser(): ClientUser {
   const env = { PYTHONPATH: fileOf('../../dist/sdk') }
   const args = ['-B', '-S', fileOf('../fixtures/clients/scene_user.py')]
-  const child = spawn('/usr/bin/python3', args, { env, stdio: ['pipe', 'pipe', 'inherit'] })
+  const child = spawn(findPython(), args, { env, stdio: ['pipe', 'pipe', 'inherit'] })
   onCleanup(async () => void child.kill())
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]()
   return {

@@ -3,7 +3,6 @@ import { execFile, execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { promisify } from 'node:util'
-import { HAS_PYTHON } from './needs.ts'
 import { MISSING_LANGUAGES } from './projects.ts'
 
 let python: string | undefined
@@ -26,9 +25,8 @@ const COMPILE = `import importlib.util, py_compile, sys
 target = importlib.util.cache_from_source(sys.argv[2] + "/hp_contract.py")
 py_compile.compile(sys.argv[1], target, doraise=True, invalidation_mode=py_compile.PycInvalidationMode.CHECKED_HASH)`
 
-/** Puts the bytecode of the contract library at `path` into `dir`, for the Python of the PATH and that of the sandbox. */
+/** Puts the bytecode of the contract library at `path` into `dir`. */
 export async function compilePythonLibrary(path: string, dir: string): Promise<void> {
   if (MISSING_LANGUAGES.has('python')) return
-  for (const program of new Set([findPython(), ...(HAS_PYTHON ? ['/usr/bin/python3'] : [])]))
-    await promisify(execFile)(program, ['-c', COMPILE, path, dir])
+  await promisify(execFile)(findPython(), ['-c', COMPILE, path, dir])
 }

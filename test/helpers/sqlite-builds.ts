@@ -8,6 +8,7 @@ import { promisify } from 'node:util'
 import { PACKAGE_DIR } from '../../src/base/util/package.ts'
 import { IS_LONG } from './long.ts'
 import { NEEDS_PYTHON, needs } from './needs.ts'
+import { findPython } from './python.ts'
 
 const CACHE = join(PACKAGE_DIR, 'node_modules/.cache/hp-p2p/sqlite-builds')
 const run = promisify(execFile)
@@ -111,16 +112,16 @@ export async function installNodeWithSqlite(): Promise<string> {
 const HAS_NODE_SQLITE = Number.parseInt(process.versions.node, 10) >= 24
 export const NEEDS_CONDA = needs('micromamba on Linux', process.platform === 'linux' && has('micromamba'))
 export const NEEDS_CXX = needs('c++', has('c++'))
-const PYTHON = ['/usr/bin/python3', '-B']
+const python = () => [findPython(), '-B']
 
 const pythonWith = (spec: string) => async () => {
   const library = join(await installFromCondaForge(spec), 'lib/libsqlite3.so.0')
-  return ['/usr/bin/env', `LD_PRELOAD=${library}`, ...PYTHON]
+  return ['/usr/bin/env', `LD_PRELOAD=${library}`, ...python()]
 }
 
 /** `install` returns the words that start the interpreter. */
 const ALL_BUILDS = [
-  { name: "the system's SQLite", language: 'python', wanted: NEEDS_PYTHON, install: async () => PYTHON },
+  { name: "Python's own SQLite", language: 'python', wanted: NEEDS_PYTHON, install: async () => python() },
   {
     name: 'SQLite 3.39.2 of conda-forge',
     language: 'python',
@@ -148,4 +149,4 @@ const ALL_BUILDS = [
 ] as const
 
 /** The other builds must be compiled, or change with each release of SQLite. test/long/sdk/sqlite-builds.test.ts runs them. */
-export const SQLITE_BUILDS = ALL_BUILDS.filter(({ name }) => IS_LONG || /system|node:/.test(name))
+export const SQLITE_BUILDS = ALL_BUILDS.filter(({ name }) => IS_LONG || /own|node:/.test(name))

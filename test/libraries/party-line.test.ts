@@ -13,6 +13,7 @@ import { ContractRunner, DEFAULT_LIMITS, type Execution } from '../../src/contra
 import { numberOf } from '../../src/sdk/node/marks.ts'
 import { makeTempDir } from '../helpers/cluster.ts'
 import { needsLanguage } from '../helpers/projects.ts'
+import { findPython } from '../helpers/python.ts'
 import { waitUntil } from '../helpers/wait.ts'
 import { makeConfig } from '../unit/consensus/helpers.ts'
 
@@ -70,7 +71,9 @@ async function start(language: keyof typeof SOURCES, budgetMs = 20_000) {
   await writeFile(main, SOURCES[language])
   const runner = new ContractRunner({
     ...{ dir, logDir: join(dir, 'log'), sandbox: { mode: 'off' }, log: pino({ level: 'silent' }) },
-    ...(language === 'node' ? { binary: process.execPath, args: [main] } : { binary: 'python3', args: ['-B', main] }),
+    ...(language === 'node'
+      ? { binary: process.execPath, args: [main] }
+      : { binary: findPython(), args: ['-B', main] }),
     ...{ settings: [`budget=${budgetMs}`, 'resident=true'], publicKey: SELF, limits: DEFAULT_LIMITS }
   })
   onTestFinished(() => runner.stop())

@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
 import { NEEDS_PYTHON } from '../helpers/needs.ts'
+import { findPython } from '../helpers/python.ts'
 
 const fileOf = (path: string) => new URL(path, import.meta.url).pathname
 
@@ -11,5 +12,5 @@ it('the Python client withstands silent and lying nodes, proxies, threads and fo
 }, async () => {
   const args = ['-B', '-S', fileOf('../fixtures/clients/false_nodes.py')]
   const env = { PYTHONPATH: fileOf('../../dist/sdk') }
-  expect((await promisify(execFile)('/usr/bin/python3', args, { env })).stderr).toMatch(/Ran 31 tests.*\bOK\b/s)
+  expect((await promisify(execFile)(findPython(), args, { env })).stderr).toMatch(/Ran 31 tests.*\bOK\b/s)
 })

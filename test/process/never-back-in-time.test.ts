@@ -6,6 +6,7 @@ import { HotPocketClient, QuorumClient } from '../../src/client/node.ts'
 import { runCli } from '../helpers/cli.ts'
 import { startCounters } from '../helpers/counter-cluster.ts'
 import { NEEDS_PYTHON } from '../helpers/needs.ts'
+import { findPython } from '../helpers/python.ts'
 
 const SLOW = { timeoutMs: 200_000 }
 /** The observer is cut off. Even a reader who accepts stale data must not go back in time. */
@@ -27,7 +28,7 @@ async function connect(list = urls): Promise<HotPocketClient> {
 function startPython() {
   const env = { PYTHONPATH: fileOf('../../dist/sdk'), PYTHONDONTWRITEBYTECODE: '1' }
   const args = [fileOf('../fixtures/clients/moving_user.py'), ...urls.map(httpOf)]
-  const child = spawn('/usr/bin/python3', args, { env, stdio: ['pipe', 'pipe', 'inherit'] })
+  const child = spawn(findPython(), args, { env, stdio: ['pipe', 'pipe', 'inherit'] })
   onTestFinished(() => void child.kill())
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]()
   return { hear: async () => (await lines.next()).value, goOn: () => child.stdin.write('\n') }

@@ -5,6 +5,7 @@ import { PACKAGE_DIR } from '../../../src/base/util/package.ts'
 import { startNetwork } from '../../../src/sdk/testing.ts'
 import { makeTempDir } from '../../helpers/cluster.ts'
 import { NEEDS_PYTHON } from '../../helpers/needs.ts'
+import { findPython } from '../../helpers/python.ts'
 import { writeTree } from '../../helpers/trees.ts'
 
 const SDK = join(PACKAGE_DIR, 'dist/sdk')
@@ -31,5 +32,5 @@ it("the Python harness sets the project's env in the same way", NEEDS_PYTHON, as
   const script = `import os, hp_testing
 print(*hp_testing.Network("bin/contract.py").user("ann").request("x"), os.getenv("SHOP"))`
   const options = { cwd: writeTree(await makeTempDir(), PROJECT), env: { PYTHONPATH: SDK, MODE: 'trial' } }
-  expect(String(execFileSync('/usr/bin/python3', ['-Bc', script], options))).toBe('north north trial None\n')
+  expect(String(execFileSync(findPython(), ['-Bc', script], options))).toBe('north north trial None\n')
 })

@@ -8,6 +8,7 @@ import { callCli } from '../../helpers/call-cli.ts'
 import { runCli } from '../../helpers/cli.ts'
 import { Cluster } from '../../helpers/cluster.ts'
 import { NEEDS_PYTHON } from '../../helpers/needs.ts'
+import { findPython } from '../../helpers/python.ts'
 import { writeTree } from '../../helpers/trees.ts'
 
 const fileOf = (path: string) => new URL(path, import.meta.url).pathname
@@ -99,7 +100,7 @@ it('the Python client signs, reads and subscribes without any package', {
   const urls = [observer, validator].map(({ userUrl }) => userUrl.replace('ws', 'http'))
   // Without site-packages, the client uses its own ed25519.
   const args = ['-S', 'user.py', keyFile, network, ...urls]
-  const facts = JSON.parse((await promisify(execFile)('/usr/bin/python3', args, { cwd: cluster.dir })).stdout)
+  const facts = JSON.parse((await promisify(execFile)(findPython(), args, { cwd: cluster.dir })).stdout)
   const { publicKey } = await loadOrCreateKeyFile(keyFile)
   const totals = [0, 1, 2].map((step) => facts.totals[0] + step)
   expect(facts).toMatchObject({

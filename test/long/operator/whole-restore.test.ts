@@ -10,6 +10,7 @@ import { callCli, callJson } from '../../helpers/call-cli.ts'
 import { Cluster, makeTempDir } from '../../helpers/cluster.ts'
 import { NEEDS_PYTHON } from '../../helpers/needs.ts'
 import type { NodeProcess } from '../../helpers/node-process.ts'
+import { findPython } from '../../helpers/python.ts'
 import { warningsOf } from '../../helpers/warnings.ts'
 
 vi.setConfig({ testTimeout: 400_000 })
@@ -179,7 +180,7 @@ it('lets clients that stayed open get their state and read again', NEEDS_PYTHON,
     for await (const _ of events);
   }
   drain().catch(() => {})
-  const python = spawn('/usr/bin/python3', ['-B', '-c', PYTHON_PAGE, node.userUrl.replace('ws', 'http')], {
+  const python = spawn(findPython(), ['-B', '-c', PYTHON_PAGE, node.userUrl.replace('ws', 'http')], {
     env: { PYTHONPATH: 'dist/sdk' },
     stdio: ['ignore', 'pipe', 'inherit']
   })

@@ -11,6 +11,7 @@ import { runCli } from '../../helpers/cli.ts'
 import { startCounters } from '../../helpers/counter-cluster.ts'
 import { NEEDS_PYTHON } from '../../helpers/needs.ts'
 import { MAIN } from '../../helpers/node-process.ts'
+import { findPython } from '../../helpers/python.ts'
 
 const SLOW = { timeoutMs: 200_000 }
 const fileOf = (path: string) => new URL(path, import.meta.url).pathname
@@ -31,7 +32,7 @@ async function connect(url: string, options: ClientOptions = { network }): Promi
 async function runPython(...args: string[]): Promise<string[]> {
   const env = { PYTHONPATH: fileOf('../../../dist/sdk'), PYTHONDONTWRITEBYTECODE: '1' }
   const all = [fileOf('../../fixtures/clients/doubting_user.py'), first.userUrl, ...args]
-  return (await promisify(execFile)('/usr/bin/python3', all, { env })).stdout.trim().split('\n')
+  return (await promisify(execFile)(findPython(), all, { env })).stdout.trim().split('\n')
 }
 
 /** The ticket of a request that was signed, but that no node has got. */

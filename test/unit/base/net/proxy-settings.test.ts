@@ -5,6 +5,7 @@ import { expect, it } from 'vitest'
 import { findProxy, readProxy } from '../../../../src/base/net/proxy-settings.ts'
 import { classifyDialError } from '../../../../src/network/dial-outcome.ts'
 import { NEEDS_PYTHON } from '../../../helpers/needs.ts'
+import { findPython } from '../../../helpers/python.ts'
 
 const basic = (pair: string) => `Basic ${btoa(pair)}`
 
@@ -58,7 +59,7 @@ it('the Python client chooses the same routes', NEEDS_PYTHON, () => {
 from python_client.proxy import _find_proxy
 for host, os.environ["NO_PROXY"], _ in json.load(sys.stdin): print(json.dumps(not _find_proxy(host)))`
   const env = { PYTHONPATH: fileURLToPath(new URL('../../../../src/sdk', import.meta.url)), HTTPS_PROXY: 'p:1' }
-  const output = execFileSync('/usr/bin/python3', ['-B', '-c', program], { env, input: JSON.stringify(ROUTES) })
+  const output = execFileSync(findPython(), ['-B', '-c', program], { env, input: JSON.stringify(ROUTES) })
   expect(String(output).trim().split('\n')).toEqual(ROUTES.map(([, , isDirect]) => String(isDirect)))
 })
 
