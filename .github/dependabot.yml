@@ -13,16 +13,6 @@ updates:
       others:
         patterns: ["*"]
         update-types: [minor, patch]
-    # These are held back while Node.js 20 is supported.
-    ignore:
-      - dependency-name: "@types/node"
-        update-types: ["version-update:semver-major"]
-      - dependency-name: bson
-        update-types: ["version-update:semver-major"]
-      - dependency-name: commander
-        update-types: ["version-update:semver-major"]
-      - dependency-name: prom-client
-        update-types: ["version-update:semver-major"]
 
   - package-ecosystem: github-actions
     directory: /

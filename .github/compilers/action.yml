@@ -3,10 +3,10 @@ description: Installs the versions that the templates need, because the runners'
 runs:
   using: composite
   steps:
-    - uses: actions/setup-python@v6
+    - uses: actions/setup-python@v7
       with:
         python-version-file: .python-version
-    - uses: actions/setup-go@v6
+    - uses: actions/setup-go@v7
       with:
         go-version-file: templates/go/go.mod
         cache: false

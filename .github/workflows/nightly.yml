@@ -49,11 +49,11 @@ jobs:
           ]
     steps:
       # Some tests build the earlier releases from the history.
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: "26"
       - uses: mamba-org/setup-micromamba@v3
@@ -74,14 +74,14 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: "26"
       - run: npm ci && npm run build
-      - uses: anchore/scan-action@v7.4.0
+      - uses: anchore/scan-action@v7.4.3
         with:
           sbom: dist/program/sbom.cdx.json
           severity-cutoff: medium

@@ -15,21 +15,20 @@ concurrency:
 
 jobs:
   readme:
-    name: README on ${{ matrix.os }}, Node.js ${{ matrix.node }}
+    name: README on ${{ matrix.os }}
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
     strategy:
       fail-fast: false
       matrix:
         os: [ubuntu-24.04, ubuntu-24.04-arm, macos-15, macos-15-intel]
-        node: ["20.19", "24", "26"]
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
-          node-version: ${{ matrix.node }}
+          node-version: "26"
           cache: npm
       - uses: ./.github/compilers
       - name: Allow the sandbox
@@ -55,14 +54,14 @@ jobs:
         os: [ubuntu-24.04, ubuntu-24.04-arm]
     steps:
       # Some tests build the earlier releases from the history.
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: "26"
-      # It brings Node.js 20, linters, and other builds of SQLite.
+      # It brings linters, and other builds of SQLite.
       - uses: mamba-org/setup-micromamba@v3
       - uses: ./.github/compilers
       - run: .github/prepare-runner ci
