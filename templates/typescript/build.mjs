@@ -33,7 +33,7 @@ await build({
   external: COPIED,
   platform: 'node',
   format: 'esm',
-  target: 'node20',
+  target: 'node26',
   // Stack traces then name the lines of src/, and a debugger shows them as they were deployed.
   sourcemap: true,
   // Bundled CommonJS packages need a `require` for the modules of Node.js.

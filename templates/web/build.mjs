@@ -65,7 +65,7 @@ const { outputFiles } = await build({
   external: COPIED,
   platform: 'node',
   format: 'esm',
-  target: 'node20',
+  target: 'node26',
   // Stack traces then name the lines of src/, and a debugger shows them as they were deployed.
   sourcemap: true,
   banner: {

@@ -1,11 +1,10 @@
 /** Follows docs/web-application.md, or a page like it, as a reader would: it saves the page's files, and types its commands. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
 import { expect } from 'vitest'
-import { hasTool } from '../../src/cli/project/tools.ts'
 import { HAS_BROWSER } from './browser.ts'
 import { onCleanup } from './cleanup.ts'
 import { makeTempDir } from './cluster.ts'
@@ -13,16 +12,14 @@ import { needs } from './needs.ts'
 import { MAIN } from './node-process.ts'
 import { findFreePort, findFreeRow } from './ports.ts'
 import { showsIn } from './shown-output.ts'
-import { installBetterSqlite } from './sqlite-builds.ts'
 import { PATIENCE_MS, waitUntil } from './wait.ts'
 
 export const PAGE = readFileSync(new URL('../../docs/web-application.md', import.meta.url), 'utf8')
 const STAYS = /^((HP_P2P_\S+ )?hp-p2p (dev|run|join)|npx vite|node services?|SECRET)\b/
 const TRUST_REGISTRY = 'NODE_EXTRA_CA_CERTS="$HP_REGISTRY_CA_CERTS"'
 export const NETWORK_ID = /\b(\w{64}-\d+-\d+-[\w-]+)/
-const HAS_SQLITE = !process.version.startsWith('v20') || (await hasTool('c++'))
 
-export const OPTIONS = { timeout: 900_000, ...needs('Chromium and c++', HAS_BROWSER && HAS_SQLITE) }
+export const OPTIONS = { timeout: 900_000, ...needs('Chromium', HAS_BROWSER) }
 
 type Step = { path: string; content: string } | { firm: string; command: string; shown: string }
 
@@ -95,17 +92,6 @@ export async function startReader(page = PAGE) {
     return () => printed
   }
 
-  /** The other tests' build of better-sqlite3 saves a compilation. */
-  async function installPackages(): Promise<void> {
-    await type(`${TRUST_REGISTRY} npm install --prefer-offline --no-audit --no-fund`)
-    if (!process.version.startsWith('v20')) return
-    cpSync(await installBetterSqlite(), join(cwd, 'node_modules'), {
-      recursive: true,
-      force: false,
-      verbatimSymlinks: true
-    })
-  }
-
   /** Follows the page up to the next command or file that matches, and with it. It leaves out the commands that match `skipped`. */
   async function followTo(last: RegExp, skipped?: RegExp): Promise<() => string> {
     for (let step = steps.shift(); step !== undefined; step = steps.shift()) {
@@ -115,10 +101,8 @@ export async function startReader(page = PAGE) {
       else if (step.command.startsWith('cd ')) cwd = join(cwd, step.command.slice('cd '.length))
       else if (step.command.startsWith('export '))
         Object.assign(exported, Object.fromEntries([fillIn(step.command).slice('export '.length).split('=')]))
-      // In the project, npm would remove the copy of better-sqlite3, which package.json does not name.
-      else if (step.command === 'npm install standardwebhooks')
-        await type(`${TRUST_REGISTRY} ${step.command} --prefix .. --prefer-offline --no-audit`)
-      else if (step.command === 'npm install --save-exact better-sqlite3@12.11.1') await installPackages()
+      else if (step.command.startsWith('npm install'))
+        await type(`${TRUST_REGISTRY} ${step.command} --prefer-offline --no-audit --no-fund`)
       else printed = await type(step.command, step.shown, step.firm)
       if (last.test('path' in step ? step.path : step.command)) return printed
     }

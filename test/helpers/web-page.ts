@@ -2,6 +2,7 @@
 import { spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
+import { extname } from 'node:path'
 import type { Browser, Locator, Page } from 'playwright-core'
 import { expect } from 'vitest'
 import { addAuthenticator } from './browser.ts'
@@ -130,7 +131,10 @@ export function addTasks({ path }: Reader): void {
   for (const [name, code] of Object.entries(TASK_FILES))
     writeFileSync(path(name), code.replace(/announce.*tasks:removed/, 'if (id !== 1) $&'))
   const edit = (name: string, added: string, change: (text: string) => string) =>
-    writeFileSync(path(name), `import { ${added} } from './tasks.js'\n${change(readFileSync(path(name), 'utf8'))}`)
+    writeFileSync(
+      path(name),
+      `import { ${added} } from './tasks${extname(name)}'\n${change(readFileSync(path(name), 'utf8'))}`
+    )
   edit('src/contract.ts', 'TASK_TABLE, taskCalls', (text) =>
     text.replace('...orderCalls', '$&, ...taskCalls').replace('every: DAY })', '$&, TASK_TABLE')
   )

@@ -1,9 +1,9 @@
 /** A second live list for the web template, by path. Unlike the guide's orders, it sorts, pages and removes its rows. */
 export const TASK_FILES = {
   './src/tasks.ts': `import * as v from 'valibot'
-import { call, text } from './calls.js'
-import { announce, Paging, selectPage } from './lists.js'
-import { authorize, membersWith } from './members.js'
+import { call, text } from './calls.ts'
+import { announce, Paging, selectPage } from './lists.ts'
+import { authorize, membersWith } from './members.ts'
 
 type Task = { id: number; firm: string; title: string }
 export const TASK_TABLE = 'CREATE TABLE tasks (id INTEGER PRIMARY KEY AUTOINCREMENT, firm TEXT, title TEXT) STRICT'
@@ -23,9 +23,9 @@ export const taskCalls = {
   })
 }
 `,
-  './web/tasks.tsx': `import { api } from './actions.js'
-import { useList } from './live.js'
-import { Form, More, Problem } from './parts.js'
+  './web/tasks.tsx': `import { api } from './actions.ts'
+import { useList } from './live.ts'
+import { Form, More, Problem } from './parts.tsx'
 
 export function Tasks() {
   const { rows, showMore, problem } = useList('tasks', { sort: ['fold(title)'], pageSize: 3 })

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { startNetwork, type TestUser } from 'hp-p2p/testing'
-import type { Change, Lot, View } from './types.js'
+import type { Change, Lot, View } from './types.ts'
 
 const CONTRACT = new URL('../bin/contract.mjs', import.meta.url)
 const LAMP = { do: 'sell', title: 'Lamp', price: 10, seconds: 60 }

@@ -6,8 +6,8 @@
 import { createHash } from 'node:crypto'
 import { type Ledger, Refusal, serve } from 'hp-p2p/contract'
 import { multisign, type Payment, type SignerListSet } from 'xrpl'
-import { parseMessage } from './messages.js'
-import { findMissingKeys, QUORUM, type Signatures, type Signers, signTogether, type Transaction } from './signing.js'
+import { parseMessage } from './messages.ts'
+import { findMissingKeys, QUORUM, type Signatures, type Signers, signTogether, type Transaction } from './signing.ts'
 
 const SIGNERS = 4
 /** In drops. A bound transaction never changes, so this is four times the least fee for four signatures. */

@@ -9,8 +9,8 @@ export const VERSION = 'office'
 
 /** Two more calls stand in for the invitations, and for years of orders. */
 const SEEDS = `import * as v from 'valibot'
-import { call } from './calls.js'
-import { addMember, ORGANIZATIONS } from './members.js'
+import { call } from './calls.ts'
+import { addMember, ORGANIZATIONS } from './members.ts'
 const calls = {
   enrol: call(v.any(), (people, ledger) => people.forEach(([firm, key]) => addMember(ledger, firm, 'A colleague', 'editor', key))),
   fill: call(v.number(), (count, ledger) => {
@@ -47,8 +47,8 @@ export function buildProject(packageDir: string, dir: string): { contract: strin
   })
   const settings = { ...JSON.parse(read('contract.json')), name: 'office', build: undefined, deploybuild: undefined }
   writeFileSync(join(contract, 'contract.json'), JSON.stringify(settings))
-  const contents = `import * as live from './live.js'
-export { api } from './actions.js'
+  const contents = `import * as live from './live.ts'
+export { api } from './actions.ts'
 export const useSession = () => live.${find(read('web/app.tsx'), /(useLive\('session'.*)/)}
 export const useOrders = (search = '', id) => live.${find(printed('web/orders.tsx'), /(use\w+\('orders'.*)/)}`
   const { outputFiles } = buildSync({
@@ -56,7 +56,8 @@ export const useOrders = (search = '', id) => live.${find(printed('web/orders.ts
     bundle: true,
     write: false,
     format: 'cjs',
-    external: ['react', 'hp-p2p/client', './network.js', './settings.js']
+    // The copy that is compared with this one may import its modules as .js.
+    external: ['react', 'hp-p2p/client', './network.*', './settings.*']
   })
   return { contract, page: outputFiles[0]?.text as string }
 }

@@ -3,7 +3,7 @@
  * administrator of it. No real network ever gets such a trial link.
  */
 import { devAddress, fail, readSettings, TRIAL, writeSettings } from '../settings.mjs'
-import { isLocal, makeAdminLink } from './links.js'
+import { isLocal, makeAdminLink } from './links.ts'
 
 const [name, page = devAddress(), ...rest] = process.argv.slice(2)
 if (name === undefined || !/^https?:/.test(page) || !URL.canParse(page) || rest.length > 0) {

@@ -1,7 +1,7 @@
 /** The caller's side of typed calls, for the page, tests and scripts. It imports only the contract's types, and none of its code. */
 import type { InferInput } from 'valibot'
-import type { Calls } from './contract.js'
-import type { Received } from './received.js'
+import type { Calls } from './contract.ts'
+import type { Received } from './received.ts'
 
 export type Name = keyof Calls
 export type Answer<N extends Name> = Received<Awaited<ReturnType<Calls[N]['run']>>>

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { startWith } from './testing.js'
+import { startWith } from './testing.ts'
 
 test('editors post notices, which only members read', async () => {
   const { as } = await startWith({ ed: ['North', 'editor'], vi: ['South', 'viewer'], sam: ['South', 'admin'] })

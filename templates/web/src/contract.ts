@@ -1,7 +1,7 @@
 import { serve } from 'hp-p2p/contract'
-import { dispatch } from './calls.js'
-import { memberCalls } from './members.js'
-import { noticeCalls } from './notices.js'
+import { dispatch } from './calls.ts'
+import { memberCalls } from './members.ts'
+import { noticeCalls } from './notices.ts'
 
 const calls = { ...memberCalls, ...noticeCalls }
 

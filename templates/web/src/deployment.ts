@@ -7,7 +7,7 @@ import { isIP } from 'node:net'
 import { domainToASCII } from 'node:url'
 import { parseArgs } from 'node:util'
 import { DEPLOYMENT, fail, readSettings, writeSettings } from '../settings.mjs'
-import { isLocal, makeAdminLink } from './links.js'
+import { isLocal, makeAdminLink } from './links.ts'
 
 const USAGE = `Usage: npm run deployment -- COMMAND
   add [--domain DOMAIN] NAME[=ADDRESS]...   Adds organizations. North's address is https://north.DOMAIN by default.

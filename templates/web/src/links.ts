@@ -4,7 +4,7 @@
  * a key of its own.
  */
 import { type KeyPair, webKeyTools } from 'hp-p2p/client'
-import type { Link } from './built.js'
+import type { Link } from './built.ts'
 
 const ADMIN_LINK_SECONDS = 7 * 86_400
 

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { webKeyTools } from 'hp-p2p/client'
-import { makeLink, parseLink, signLink, signNewKey } from './links.js'
-import type { Role } from './roles.js'
-import { startWith } from './testing.js'
+import { makeLink, parseLink, signLink, signNewKey } from './links.ts'
+import type { Role } from './roles.ts'
+import { startWith } from './testing.ts'
 
 const PAGE = 'https://example.com/'
 

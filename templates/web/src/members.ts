@@ -16,9 +16,9 @@
 import { createPublicKey, verify } from 'node:crypto'
 import { type Ledger, Refusal } from 'hp-p2p/contract'
 import * as v from 'valibot'
-import { built, type Link } from './built.js'
-import { call, text } from './calls.js'
-import { hasRole, ROLE_NAMES, ROLES, type Role } from './roles.js'
+import { built, type Link } from './built.ts'
+import { call, text } from './calls.ts'
+import { hasRole, ROLE_NAMES, ROLES, type Role } from './roles.ts'
 
 const LINK_SECONDS = 7 * 86_400
 const MEMBERS_MAX = 5000

@@ -1,9 +1,9 @@
 /** An example of an application's own calls: editors post notices, which all members read. */
 import { type Ledger, Refusal } from 'hp-p2p/contract'
 import * as v from 'valibot'
-import { call, text } from './calls.js'
-import { announce, Paging } from './lists.js'
-import { authorize, memberById, membersWith } from './members.js'
+import { call, text } from './calls.ts'
+import { announce, Paging } from './lists.ts'
+import { authorize, memberById, membersWith } from './members.ts'
 
 interface Notice {
   id: number

@@ -6,7 +6,7 @@
  */
 import { type Ledger, Refusal, type Request } from 'hp-p2p/contract'
 import * as v from 'valibot'
-import { Key, membersWith } from './members.js'
+import { Key, membersWith } from './members.ts'
 
 interface Stored {
   id: string

@@ -1,7 +1,7 @@
 import { startNetwork } from 'hp-p2p/testing'
-import { typed } from './api.js'
-import { addMember } from './members.js'
-import type { Role } from './roles.js'
+import { typed } from './api.ts'
+import { addMember } from './members.ts'
+import type { Role } from './roles.ts'
 
 // The tests run the bundle, as the nodes do.
 const CONTRACT = new URL('../bin/contract.mjs', import.meta.url)

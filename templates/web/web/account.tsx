@@ -1,10 +1,10 @@
 /** The member's own page: the recovery phrase, a new key, and signing out. */
 import { type KeyPair, toRecoveryPhrase } from 'hp-p2p/client'
 import { useState } from 'react'
-import { ROLE_NAMES } from '../src/roles.js'
-import { keyPair } from './network.js'
-import type { PageProps } from './page.js'
-import { Dialog, Form } from './parts.js'
+import { ROLE_NAMES } from '../src/roles.ts'
+import { keyPair } from './network.ts'
+import type { PageProps } from './page.ts'
+import { Dialog, Form } from './parts.tsx'
 import {
   isAddressOf,
   isPasskeyProven,
@@ -15,7 +15,7 @@ import {
   passkeyName,
   replaceKey,
   signOut
-} from './session.js'
+} from './session.ts'
 
 const Phrase = ({ of }: { of: KeyPair }) => (
   <p translate="no">

@@ -9,9 +9,9 @@
  */
 import { HotPocketClientError, type RequestOptions, type UploadOptions } from 'hp-p2p/client'
 import { useSyncExternalStore } from 'react'
-import { typed } from '../src/api.js'
-import { ACCEPT_STALE, client } from './network.js'
-import { refuseIfOutdated } from './outdated.js'
+import { typed } from '../src/api.ts'
+import { ACCEPT_STALE, client } from './network.ts'
+import { refuseIfOutdated } from './outdated.ts'
 
 const LATE_MS = 1500
 const RETRY_MS = 3000

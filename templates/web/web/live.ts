@@ -1,11 +1,11 @@
 /** Hooks that keep a component current: `useList` for rows, and `useLive` for sums and other derived values. */
 import { HotPocketClientError, type ListRow, type LiveListOptions } from 'hp-p2p/client'
 import { useEffect, useId, useState, useSyncExternalStore } from 'react'
-import { type Answer, type Arguments, message, type Name } from '../src/api.js'
-import type { Page } from '../src/lists.js'
-import { client } from './network.js'
-import { checkVersion, onDeploy } from './outdated.js'
-import { settings } from './settings.js'
+import { type Answer, type Arguments, message, type Name } from '../src/api.ts'
+import type { Page } from '../src/lists.ts'
+import { client } from './network.ts'
+import { checkVersion, onDeploy } from './outdated.ts'
+import { settings } from './settings.ts'
 
 /** src/members.ts sends this event to a member whose own account has changed, and with it perhaps the rights. */
 const ACCOUNT = 'account'

@@ -1,4 +1,4 @@
-import { startApp } from './app.js'
-import { Notices } from './notices.js'
+import { startApp } from './app.tsx'
+import { Notices } from './notices.tsx'
 
 startApp({ Notices })

@@ -1,12 +1,12 @@
 /** The administrator's page. */
 import { useState } from 'react'
-import type { Member } from '../src/members.js'
-import { ROLE_NAMES, ROLES, type Role } from '../src/roles.js'
-import { api } from './actions.js'
-import { useLive } from './live.js'
-import { keepNewLink } from './new-links.js'
-import type { PageProps } from './page.js'
-import { Day, Dialog, Form, Problem } from './parts.js'
+import type { Member } from '../src/members.ts'
+import { ROLE_NAMES, ROLES, type Role } from '../src/roles.ts'
+import { api } from './actions.ts'
+import { useLive } from './live.ts'
+import { keepNewLink } from './new-links.tsx'
+import type { PageProps } from './page.ts'
+import { Day, Dialog, Form, Problem } from './parts.tsx'
 
 function MemberFields({ name = '', role = 'editor' }: Partial<Member>) {
   return (

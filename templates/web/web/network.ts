@@ -1,9 +1,9 @@
 /** The page's connection. The browser keeps the user's key, and the client signs each request with it. */
 import { HotPocketClient, HotPocketClientError, type KeyPair, loadOrCreateStoredKey } from 'hp-p2p/client'
 import { keepPage } from 'hp-p2p/page'
-import { hideOffline, showOffline } from './offline.js'
-import { settings, settingsOf } from './settings.js'
-import { KEY_NAME, watchKey } from './stored-key.js'
+import { hideOffline, showOffline } from './offline.tsx'
+import { settings, settingsOf } from './settings.ts'
+import { KEY_NAME, watchKey } from './stored-key.ts'
 
 const RETRY_MS = 3000
 /** After so long without an answer, the page says so. */

@@ -3,10 +3,10 @@
  * before the request leaves, and is shown once a member has the link: on any page, and also after a reload.
  */
 import { useReducer, useState } from 'react'
-import { makeLink } from '../src/links.js'
-import { useLive } from './live.js'
-import { Dialog, Form } from './parts.js'
-import { KEY_NAME } from './stored-key.js'
+import { makeLink } from '../src/links.ts'
+import { useLive } from './live.ts'
+import { Dialog, Form } from './parts.tsx'
+import { KEY_NAME } from './stored-key.ts'
 
 const entryOf = (link: string) => `${KEY_NAME}/link/${link}`
 

@@ -1,9 +1,9 @@
 /** An example of an application's own page. */
-import { hasRole } from '../src/roles.js'
-import { api } from './actions.js'
-import type { PageProps } from './app.js'
-import { useList } from './live.js'
-import { Day, Form, More, Problem } from './parts.js'
+import { hasRole } from '../src/roles.ts'
+import { api } from './actions.ts'
+import type { PageProps } from './app.tsx'
+import { useList } from './live.ts'
+import { Day, Form, More, Problem } from './parts.tsx'
 
 export function Notices({ me }: PageProps) {
   // A notice shows its author's name, which can change without the notice.

@@ -2,7 +2,7 @@
 import { type KeyPair, toRecoveryPhrase } from 'hp-p2p/client'
 import { useState } from 'react'
 import { createRoot, type Root } from 'react-dom/client'
-import { isProven, methodOf, signOut } from './stored-key.js'
+import { isProven, methodOf, signOut } from './stored-key.ts'
 
 /** Shows nothing to a visitor who is not signed in. Without a passkey, only the phrase brings the key back. */
 export function OfflineSignOut({ user }: { user: KeyPair }) {

@@ -4,9 +4,9 @@
  * Only its own node may bring the new page, so it offers a reload only while one would help.
  */
 import { useSyncExternalStore } from 'react'
-import type { Answer } from '../src/api.js'
-import { ACCEPT_STALE, client, explainRefusal, keepForOutage, versionAfterReload } from './network.js'
-import { settings } from './settings.js'
+import type { Answer } from '../src/api.ts'
+import { ACCEPT_STALE, client, explainRefusal, keepForOutage, versionAfterReload } from './network.ts'
+import { settings } from './settings.ts'
 
 /**
  * A deploy emits no event, so the page must ask. Under `dev` it asks often: until it learns of a deploy, its lists take

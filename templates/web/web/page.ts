@@ -1,5 +1,5 @@
 import { useState } from 'react'
-import type { Member } from '../src/members.js'
+import type { Member } from '../src/members.ts'
 
 /** What each page gets: the member who is signed in, and the names of all organizations. */
 export interface PageProps {

@@ -1,9 +1,9 @@
 /** The parts that most pages need: a form, a dialog, a date and a download. */
 import { type ReactNode, useEffect, useId, useRef, useState, useSyncExternalStore } from 'react'
-import { dismissOutcome, explain, runAction, useProgress } from './actions.js'
-import { useStale } from './live.js'
-import { ACCEPT_STALE, client } from './network.js'
-import { useOutdated } from './outdated.js'
+import { dismissOutcome, explain, runAction, useProgress } from './actions.ts'
+import { useStale } from './live.ts'
+import { ACCEPT_STALE, client } from './network.ts'
+import { useOutdated } from './outdated.ts'
 
 export type OnProgress = (done: number, total: number) => void
 

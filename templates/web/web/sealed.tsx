@@ -1,9 +1,9 @@
 /** Attaches, opens and shares a sealed file. src/sealed.ts is the contract's side. */
 import { seal, share, unseal } from 'hp-p2p/seal'
-import type { Sealed } from '../src/sealed.js'
-import { upload } from './actions.js'
-import { keyPair } from './network.js'
-import { Download, Form, type OnProgress, save } from './parts.js'
+import type { Sealed } from '../src/sealed.ts'
+import { upload } from './actions.ts'
+import { keyPair } from './network.ts'
+import { Download, Form, type OnProgress, save } from './parts.tsx'
 
 interface SealedFileProps {
   /** What members call the file, such as 'Terms'. */

@@ -9,15 +9,15 @@ import {
   webKeyTools
 } from 'hp-p2p/client'
 import { findHome } from 'hp-p2p/page'
-import { message } from '../src/api.js'
-import { signLink, signNewKey } from '../src/links.js'
-import { act, api, runAction } from './actions.js'
-import { connect, keyPair } from './network.js'
-import { refuseIfOutdated } from './outdated.js'
-import { settings } from './settings.js'
-import { isProven, KEY_NAME, type Method, methodEntry, methodOf, provenEntry, reload } from './stored-key.js'
+import { message } from '../src/api.ts'
+import { signLink, signNewKey } from '../src/links.ts'
+import { act, api, runAction } from './actions.ts'
+import { connect, keyPair } from './network.ts'
+import { refuseIfOutdated } from './outdated.ts'
+import { settings } from './settings.ts'
+import { isProven, KEY_NAME, type Method, methodEntry, methodOf, provenEntry, reload } from './stored-key.ts'
 
-export { signOut } from './stored-key.js'
+export { signOut } from './stored-key.ts'
 
 export interface NewKey {
   user: KeyPair

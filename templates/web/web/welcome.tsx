@@ -1,9 +1,9 @@
 /** What a visitor sees who is not signed in. */
 import type { KeyPair } from 'hp-p2p/client'
 import { useEffect, useState } from 'react'
-import type { Answer } from '../src/api.js'
-import { useLive } from './live.js'
-import { Form, Problem } from './parts.js'
+import type { Answer } from '../src/api.ts'
+import { useLive } from './live.ts'
+import { Form, Problem } from './parts.tsx'
 import {
   addresses,
   canSwitchTo,
@@ -17,8 +17,8 @@ import {
   signInWithPhrase,
   switchTo,
   wasRefused
-} from './session.js'
-import { settings } from './settings.js'
+} from './session.ts'
+import { settings } from './settings.ts'
 
 const ADDS_ORGANIZATION = settings.isTrial ? 'npm run admin-link -- "Name"' : 'npm run deployment'
 

@@ -41,9 +41,10 @@ export type Calls = typeof calls`
 // @ts-expect-error
 a${index}.${wrong}`
   })
-  writeFileSync(join(dir, 'use.ts'), ["import type { Answer } from './api.js'", ...uses].join('\n'))
+  writeFileSync(join(dir, 'use.ts'), ["import type { Answer } from './api.ts'", ...uses].join('\n'))
   const { compilerOptions } = JSON.parse(readFileSync(join(PACKAGE_DIR, 'templates/web/tsconfig.json'), 'utf8'))
   const config = { compilerOptions: { ...compilerOptions, types: ['node'] }, files: ['use.ts'] }
+  writeFileSync(join(dir, 'package.json'), '{ "type": "module" }')
   writeFileSync(join(dir, 'tsconfig.json'), JSON.stringify(config))
   const tsc = join(PACKAGE_DIR, 'node_modules/typescript-native/bin/tsc')
   expect(spawnSync(process.execPath, [tsc, '-p', dir], { encoding: 'utf8' })).toMatchObject({ stdout: '', status: 0 })

@@ -10,9 +10,9 @@ import { makeTempDir } from '../../helpers/cluster.ts'
 
 const CONTRACT = `import { serve } from 'hp-p2p/contract'
 import * as v from 'valibot'
-import { call, dispatch } from './calls.js'
-import { addMember, memberCalls } from './members.js'
-import { Share, sealedFile } from './sealed.js'
+import { call, dispatch } from './calls.ts'
+import { addMember, memberCalls } from './members.ts'
+import { Share, sealedFile } from './sealed.ts'
 const fileOf = (ledger) => sealedFile(ledger, 'order/1', ['North', 'South'])
 serve(dispatch({
   removeMember: memberCalls.removeMember,

@@ -1,4 +1,4 @@
-import { execFile, spawn, spawnSync } from 'node:child_process'
+import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -15,8 +15,6 @@ import { MAIN } from '../../helpers/node-process.ts'
 import { findFreeRow } from '../../helpers/ports.ts'
 import { PATIENCE_MS, waitUntil } from '../../helpers/wait.ts'
 
-/** Before Node.js 22, npm compiles better-sqlite3 where it cannot download a build. */
-const HAS_SQLITE = !process.version.startsWith('v20') || spawnSync('c++', ['--version']).status === 0
 const MARKUP = { name: '<img src=x onerror=f()>', title: '<script>f()</script> & "lamp"' }
 
 const project = await makeTempDir()
@@ -45,7 +43,7 @@ async function submit(page: Page, name: string, fields: Record<string, string>):
 const expectCoins = (page: Page, coins: string) =>
   page.getByLabel('Your coins').getByText(coins, { exact: true }).waitFor()
 
-describe('the example market', { timeout: 600_000, ...needs('c++', HAS_SQLITE) }, () => {
+describe('the example market', { timeout: 600_000 }, () => {
   let report = ''
   beforeAll(async () => {
     expect(await callCli(['init', project, '--example', 'market'])).toMatchObject({ code: 0 })

@@ -21,10 +21,10 @@ import {
 } from '../../helpers/web-page.ts'
 
 const CALLS = `import * as v from 'valibot'
-import { call } from './calls.js'
-import { announce, Paging, selectPage } from './lists.js'
-import { membersWith } from './members.js'
-import type { Order } from './orders.js'
+import { call } from './calls.ts'
+import { announce, Paging, selectPage } from './lists.ts'
+import { membersWith } from './members.ts'
+import type { Order } from './orders.ts'
 const ITEMS = ['Zeiss lenses', 'Ärztekittel', 'acme bolts', 'Ёлка']
 const calls = {
   import: call(v.number(), (count, ledger) => {
@@ -35,9 +35,9 @@ const calls = {
   multiples: call(v.intersect([Paging, v.object({ of: v.number() })]), (page, ledger) =>
     selectPage<Order>(ledger, page, 'SELECT * FROM orders WHERE id % ? = 0', page.of)),`
 
-const PAGES = `import { api } from './actions.js'
-import { useList } from './live.js'
-import { Form } from './parts.js'
+const PAGES = `import { api } from './actions.ts'
+import { useList } from './live.ts'
+import { Form } from './parts.tsx'
 function Import() {
   const { rows } = useList('multiples', { input: { of: 4999 }, sort: ['fold(item)'], rereadOn: ['orders/*'] })
   return <><Form button="Import" run={() => api.request('import', 20_000)} />{rows?.map(({ id, item }) => <h2 key={id}>{item}</h2>)}</>
@@ -45,7 +45,7 @@ function Import() {
 startApp({ Orders, Notices, Import })`
 
 const NIGHTLY_TEST = `import assert from 'node:assert/strict'
-import { startWith } from './testing.js'
+import { startWith } from './testing.ts'
 const { network, as } = await startWith({ nora: ['North', 'editor'] })
 await as('nora').request('import', 1700)
 const count = async (status: string) => (await as('nora').read('orders', { where: { status } })).length

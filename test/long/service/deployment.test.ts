@@ -7,7 +7,6 @@ import { type Machine, NEEDS_MACHINES } from '../../helpers/machines.ts'
 import { MAIN } from '../../helpers/node-process.ts'
 import { run } from '../../helpers/pack.ts'
 import { showsIn } from '../../helpers/shown-output.ts'
-import { installBetterSqlite } from '../../helpers/sqlite-builds.ts'
 import { waitUntil } from '../../helpers/wait.ts'
 import { restoreLastNight } from './restore.ts'
 import { fetchHttps, SETUP_MS, startMachines, waitForSync } from './setup.ts'
@@ -21,10 +20,6 @@ async function makeProject(): Promise<string> {
   const project = join(await makeTempDir(), 'orders')
   await run('/', process.execPath, MAIN, 'init', project, '--template', 'web')
   await run(project, 'npm', 'install', '--no-audit', '--prefer-offline')
-  if (process.version.startsWith('v20')) {
-    await run(project, 'cp', '-a', await installBetterSqlite(), '.')
-    await run(project, 'npm', 'pkg', 'set', 'dependencies.better-sqlite3=*')
-  }
   return project
 }
 

@@ -19,7 +19,7 @@ const [CODE] = buildSync({
   bundle: true,
   write: false,
   format: 'cjs',
-  external: ['react', 'hp-p2p/client', './network.js', './outdated.js']
+  external: ['react', 'hp-p2p/client', './network.ts', './outdated.ts']
 }).outputFiles
 
 function startBrowser() {

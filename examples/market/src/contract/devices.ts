@@ -1,6 +1,6 @@
 /** An account has several keys, one for each device. Nodes prove which key has signed, and this maps it to the account. */
 import { type Database, Refusal } from 'hp-p2p/contract'
-import { type Account, type Device, LIMITS } from '../types.js'
+import { type Account, type Device, LIMITS } from '../types.ts'
 
 export class Devices {
   readonly #db: Database

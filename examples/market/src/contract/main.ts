@@ -1,7 +1,7 @@
 import { serve } from 'hp-p2p/contract'
-import { Market } from './market.js'
-import { migrations } from './migrations.js'
-import { parseOrder, parsePage } from './orders.js'
+import { Market } from './market.ts'
+import { migrations } from './migrations.ts'
+import { parseOrder, parsePage } from './orders.ts'
 
 serve(
   (request, ledger) => {

@@ -9,9 +9,9 @@ import {
   leastBidOf,
   type Order,
   type View
-} from '../types.js'
-import { Devices } from './devices.js'
-import type { Page } from './orders.js'
+} from '../types.ts'
+import { Devices } from './devices.ts'
+import type { Page } from './orders.ts'
 
 type Details = Partial<Pick<Activity, 'whom' | 'coins' | 'text'>> & Pick<Change, 'devices'>
 

@@ -1,6 +1,6 @@
 import { Refusal } from 'hp-p2p/contract'
 import * as v from 'valibot'
-import { LIMITS, type Order } from '../types.js'
+import { LIMITS, type Order } from '../types.ts'
 
 /**
  * Control characters, invisible ones, those that reorder the text around them, and halves of characters. They are listed

@@ -1,5 +1,5 @@
-import type { Activity } from '../types.js'
-import { type List, ListEnd } from './lists.js'
+import type { Activity } from '../types.ts'
+import { type List, ListEnd } from './lists.tsx'
 
 /** Preact sets all values as text. `bdi` keeps a right-to-left name from turning the sentence around. */
 export function Sentence({ kind, who, whom, coins, text }: Activity) {

@@ -1,5 +1,5 @@
 import { HotPocketClient, type KeyPair, loadOrCreateStoredKey } from 'hp-p2p/client'
-import type { Change, View } from '../types.js'
+import type { Change, View } from '../types.ts'
 
 export interface Connection {
   client: HotPocketClient

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
-import { type Account, LIMITS, type Order } from '../types.js'
+import { type Account, LIMITS, type Order } from '../types.ts'
 
 /** Sends an order, and resolves when the network has carried it out. */
 export type Send = (order: Order) => Promise<void>

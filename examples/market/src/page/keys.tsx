@@ -1,7 +1,7 @@
 import { formerStoredKeys, fromRecoveryPhrase, type KeyPair, storeKey, toRecoveryPhrase } from 'hp-p2p/client'
 import { useState } from 'preact/hooks'
-import { type Device, LIMITS } from '../types.js'
-import { messageOf, OrderForm, type Send } from './forms.js'
+import { type Device, LIMITS } from '../types.ts'
+import { messageOf, OrderForm, type Send } from './forms.tsx'
 
 /** The key that was there is not lost: `formerStoredKeys` returns it from now on. */
 function switchTo(keyPair: KeyPair): void {

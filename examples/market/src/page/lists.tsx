@@ -1,7 +1,7 @@
 /** The lots and the activity are live lists: the client reads each once, and applies the rows that the contract emits. */
 import type { HotPocketClient, ListRow, ListSnapshot, LiveListOptions } from 'hp-p2p/client'
 import { useEffect, useState } from 'preact/hooks'
-import { type Activity, LIMITS, type Lot } from '../types.js'
+import { type Activity, LIMITS, type Lot } from '../types.ts'
 
 export type List<Row> = ListSnapshot<Row> & { showMore?: () => void }
 type Source<Row> = Omit<LiveListOptions<Row>, 'onChange'> & { name: string }

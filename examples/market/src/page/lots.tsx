@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks'
-import { type Lot, leastBidOf } from '../types.js'
-import { OrderForm, type Send } from './forms.js'
+import { type Lot, leastBidOf } from '../types.ts'
+import { OrderForm, type Send } from './forms.tsx'
 
 const PALETTES = [
   ['#f3d9b1', '#c2512f', '#27403c', '#e8a13a'],

@@ -1,14 +1,14 @@
 import { render } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import type { View } from '../types.js'
-import { Feed } from './activity.js'
-import { type Connection, connect, follow } from './connection.js'
-import { Join, messageOf, Pay, Sell } from './forms.js'
-import { DeviceList, LinkDevice, YourKey } from './keys.js'
-import { ACTIVITY, CLOSED_LOTS, ListEnd, OPEN_LOTS, useList } from './lists.js'
-import { LotCard } from './lots.js'
-import { useOrders } from './orders.js'
-import { Receipts, useReceipts } from './receipts.js'
+import type { View } from '../types.ts'
+import { Feed } from './activity.tsx'
+import { type Connection, connect, follow } from './connection.ts'
+import { Join, messageOf, Pay, Sell } from './forms.tsx'
+import { DeviceList, LinkDevice, YourKey } from './keys.tsx'
+import { ACTIVITY, CLOSED_LOTS, ListEnd, OPEN_LOTS, useList } from './lists.tsx'
+import { LotCard } from './lots.tsx'
+import { useOrders } from './orders.tsx'
+import { Receipts, useReceipts } from './receipts.tsx'
 
 const Brand = () => (
   <h1>

@@ -5,7 +5,7 @@
  */
 import { type HotPocketClient, HotPocketClientError, type Receipt, type WithReceipt } from 'hp-p2p/client'
 import { useEffect, useState } from 'preact/hooks'
-import { messageOf, type Send } from './forms.js'
+import { messageOf, type Send } from './forms.tsx'
 
 const LATE_MS = 1500
 const RETRY_MS = 3000

@@ -1,8 +1,8 @@
 import { type Proven, type Receipt, verifyReceipt } from 'hp-p2p/client'
 import { useMemo, useState } from 'preact/hooks'
-import type { Change } from '../types.js'
-import { Sentence } from './activity.js'
-import { messageOf } from './forms.js'
+import type { Change } from '../types.ts'
+import { Sentence } from './activity.tsx'
+import { messageOf } from './forms.tsx'
 
 const KEPT = 5
 const FILE_BYTES = 4 * 1024 * 1024
