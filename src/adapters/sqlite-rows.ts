@@ -199,7 +199,7 @@ function compare(before: Database, after: Database, blocks: Iterable<number>): s
   // A long row may change in its overflow alone, which does not lead back to its table.
   const known = [now, after.overflow, after.listFreePages()]
   if ([...changed].some((number) => !known.some((pages) => pages.has(number)))) return null
-  return [...surplus].flatMap(([table, counts]) => ([...counts.values()].some(Boolean) ? table : []))
+  return [...surplus].flatMap(([table, counts]) => (counts.values().some(Boolean) ? table : []))
 }
 
 /**

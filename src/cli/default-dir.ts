@@ -37,15 +37,13 @@ export const hasConfig = (dir: string): boolean => existsSync(contractPaths(dir)
 /** Anybody can leave a node in a folder such as /tmp, and root must not take that for the one that it means. */
 function isStrangers(dir: string): boolean {
   if (process.getuid?.() !== 0) return false
-  const walk = new PathWalk()
+  using walk = new PathWalk()
   try {
     const { uid, isService } = findNodeOwner(walk, dir)
     return !isService && !isTrusted(uid)
   } catch (error) {
     if (error instanceof CliError) return true
     throw error
-  } finally {
-    walk.close()
   }
 }
 

@@ -231,9 +231,8 @@ export class Guests implements LedgerListener {
       if (await this.lists.take(peer, answer)) this.#dueMs.set(peer, performance.now() + REFRESH_MS)
       this.review()
     }
-    const mutex = this.#asking.get(peer) ?? new Mutex()
-    this.#asking.set(peer, mutex)
-    return mutex
+    return this.#asking
+      .getOrInsertComputed(peer, () => new Mutex())
       .run(ask)
       .catch((error: unknown) => log.debug({ err: error, peer }, 'a peer has not named its guests'))
       .finally(() => {

@@ -43,8 +43,7 @@ export class Gathering {
       if (this.#seen.get(key)?.untilMs === undefined) this.#seen.delete(key)
       return false
     }
-    const seen = this.#seen.get(key) ?? { connectedMs: nowMs }
-    this.#seen.set(key, seen)
+    const seen = this.#seen.getOrInsertComputed(key, () => ({ connectedMs: nowMs }))
     const isReady = isReadyToVote(this.#node, key)
     if (isReady) seen.untilMs ??= nowMs + Math.max(GATHER_MS, nowMs - seen.connectedMs)
     return isReady

@@ -45,7 +45,7 @@ export class Queries {
     const { seconds = QUERY_SECONDS.usual } = request
     const deadline = new AbortController()
     let overdue = `the agreed state was not ready within ${seconds} s: the node is catching up, or still copying a large state, so try again, or give \`hp-p2p query\` a higher --timeout`
-    const timer = setTimeout(() => deadline.abort(new Error(overdue)), seconds * 1000)
+    using _timer = setTimeout(() => deadline.abort(new Error(overdue)), seconds * 1000)
     try {
       await this.#reads.withState(AbortSignal.any([leaving, deadline.signal]), ({ stateDir, version }, signal) => {
         overdue = describeOverdue(seconds)
@@ -54,8 +54,6 @@ export class Queries {
       return null
     } catch (error) {
       return messageOf(error)
-    } finally {
-      clearTimeout(timer)
     }
   }
 }

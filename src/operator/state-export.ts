@@ -34,9 +34,8 @@ const encode = (line: Line): string => `${JSON.stringify(line)}\n`
 
 /** The state is pinned from the first read of the stream until it ends or is closed. */
 export async function* exportState(state: Pick<SharedState, 'pin'>): AsyncGenerator<Uint8Array> {
-  let pinned: PinnedState | undefined
   try {
-    pinned = await state.pin()
+    using pinned = await state.pin()
     if (pinned === undefined) throw new Error('the node is repairing it: try again when `hp-p2p status` says synced')
     let batch = ''
     for await (const line of listLines(pinned, pinned.tree, '')) {
@@ -47,10 +46,7 @@ export async function* exportState(state: Pick<SharedState, 'pin'>): AsyncGenera
     }
     yield Buffer.from(batch + encode({ kind: 'end', root: pinned.root }))
   } catch (error) {
-    pinned?.release()
     yield Buffer.from(encode({ kind: 'error', message: messageOf(error) }))
-  } finally {
-    pinned?.release()
   }
 }
 

@@ -261,9 +261,11 @@ export class StateCopy {
   /** The copies of other readers grow at the same time, and have counted on the same free space. */
   #shareDisk(): void {
     if (this.dir === '' || isInOwnMemory(this.dir)) return
-    const needed = [...this.agreed.values()].reduce((sum, { size }) => sum + Number(size), 0)
+    const needed = this.agreed.values().reduce((sum, { size }) => sum + Number(size), 0)
     if (needed <= roomForCopy(this.dir)) return
-    const taken = [...listEntries(this.dir).values()].reduce((sum, { blocks }) => sum + 512 * Number(blocks), 0)
+    const taken = listEntries(this.dir)
+      .values()
+      .reduce((sum, { blocks }) => sum + 512 * Number(blocks), 0)
     this.#room = Math.min(this.#room, roomForCopy(this.dir, taken))
   }
 

@@ -46,10 +46,10 @@ export function withReadValidators<Response extends HttpResponse>(response: Resp
   // The code in a mirror has one date in every program, so a client's cache would outlast a deploy.
   if (dateMs === LONG_AGO.getTime()) return keep(response, { date: false, tag: DIGEST.test(tag) })
   // A file for which the copy has no room shows the time of the node's own.
-  if (!copy.times.areAgreed || [...copy.links.keys()].some((path) => isOfDate(copy.agreed.get(path))))
+  if (!copy.times.areAgreed || copy.links.keys().some((path) => isOfDate(copy.agreed.get(path))))
     return keep(response, { date: false, tag: DIGEST.test(tag) || !mayBeOfTime(tag, dateMs) })
   const isInode = (number: number) =>
-    [...copy.watch.entries.values()].some((stats) => Number(stats.ino) === number && isOfDate(stats))
+    copy.watch.entries.values().some((stats) => Number(stats.ino) === number && isOfDate(stats))
   return keep(response, { date: true, tag: !readFirstNumber(tag).some(isInode) })
 }
 

@@ -112,9 +112,7 @@ const contentHashes = new WeakMap<Uint8Array, Hash>()
 /** Several candidates for one ledger may hold the same content, which must not change. */
 function contentHashOf(content: Uint8Array): Hash {
   if (content.length < CACHED_CONTENT_BYTES) return blake3Hex(content)
-  const hash = contentHashes.get(content) ?? blake3Hex(content)
-  contentHashes.set(content, hash)
-  return hash
+  return contentHashes.getOrInsertComputed(content, () => blake3Hex(content))
 }
 
 /** The offsets within the hashed bytes of one input, which begin with its user's key. */

@@ -35,22 +35,18 @@ async function* openRotated(path: string): AsyncGenerator<FileHandle> {
 
 /** Each part of a search begins at the end, so blocks with only ledgers after `newestWanted` are passed over. */
 async function* readBackwards(path: string, newestWanted: () => number): AsyncGenerator<LogPiece, void> {
-  for await (const file of openRotated(path)) {
-    try {
-      let rest = ''
-      for (let end = (await file.stat()).size; end > 0; end -= BLOCK_BYTES) {
-        const start = Math.max(0, end - BLOCK_BYTES)
-        const text = (await readRange(file, start, end - start)).toString('latin1') + rest
-        rest = start > 0 ? (text.split('\n', 1)[0] as string).slice(0, BLOCK_BYTES) : ''
-        const lines = text.slice(rest.length)
-        if (!reachesBackTo(lines, newestWanted())) continue
-        yield* lines
-          .split('\n')
-          .reverse()
-          .flatMap((line) => parsePiece(line) ?? [])
-      }
-    } finally {
-      await file.close()
+  for await (await using file of openRotated(path)) {
+    let rest = ''
+    for (let end = (await file.stat()).size; end > 0; end -= BLOCK_BYTES) {
+      const start = Math.max(0, end - BLOCK_BYTES)
+      const text = (await readRange(file, start, end - start)).toString('latin1') + rest
+      rest = start > 0 ? (text.split('\n', 1)[0] as string).slice(0, BLOCK_BYTES) : ''
+      const lines = text.slice(rest.length)
+      if (!reachesBackTo(lines, newestWanted())) continue
+      yield* lines
+        .split('\n')
+        .reverse()
+        .flatMap((line) => parsePiece(line) ?? [])
     }
   }
 }

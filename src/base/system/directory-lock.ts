@@ -30,7 +30,7 @@ function takeLock(fd: number): boolean {
   }
 }
 
-export interface NodeLock {
+export interface NodeLock extends AsyncDisposable {
   /**
    * Locks hist/node.pid anew if the locked file was deleted. Returns false if the directory is no longer the one that
    * was locked. Throws like `acquireNodeLock`, and must not overlap with `release`.
@@ -151,11 +151,9 @@ async function holdLock(dir: string, locked: FileHandle, kind: LockHolder): Prom
   }
   let released: Promise<void> | null = null
   // The file stays: removing it would let two nodes hold locks on two files of one name.
-  const release = async () => {
-    await file.truncate(0)
-    await file.close()
-  }
-  return { renew, release: () => (released ??= release()) }
+  const release = () => (released ??= file.truncate(0).then(() => file.close()))
+  // A disposer that throws would hide the holder's own error. The pid that stays is as harmless as a killed node's.
+  return { renew, release, [Symbol.asyncDispose]: () => release().catch(() => file.close()) }
 }
 
 /**
@@ -184,10 +182,4 @@ export async function acquireNodeLock(dir: string, kind: LockHolder = 'node'): P
     await file.close()
     throw error
   }
-}
-
-/** Holds a stopped node's directory while `work` runs. Throws like `acquireNodeLock`. */
-export async function withCommandLock<T>(dir: string, work: () => Promise<T>): Promise<T> {
-  const lock = await acquireNodeLock(dir, 'command')
-  return await work().finally(() => lock.release())
 }

@@ -24,9 +24,7 @@ let library: CLibrary | null | undefined
 
 /** Binds the calls for Linux or for the POSIX fallback, and caches the result. */
 export function loadLibc(isPortable = !usesLinux()): BoundLibc {
-  const libc = known.get(isPortable) ?? bindLibc(openLibrary(), isPortable)
-  known.set(isPortable, libc)
-  return libc
+  return known.getOrInsertComputed(isPortable, () => bindLibc(openLibrary(), isPortable))
 }
 
 export function bindLibc(c: CLibrary | null, isPortable = false): BoundLibc {

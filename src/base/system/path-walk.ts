@@ -84,6 +84,10 @@ export class PathWalk {
     for (const fd of this.#descriptors.splice(0)) closeSync(fd)
   }
 
+  [Symbol.dispose](): void {
+    this.close()
+  }
+
   #lookUp(name: string, folder: Entry): Entry {
     const [path, pinned] = [join(folder.path, name), `${folder.pinned}/${name}`]
     const stats = lstatSync(pinned)

@@ -76,7 +76,7 @@ function watchName(dir: string, name: string): boolean {
   if (!ids.has(dir)) ids.set(dir, watchDirectory(dir))
   const id = ids.get(dir) ?? null
   if (id === null) return false
-  names.set(id, (names.get(id) ?? new Set<string>()).add(name))
+  names.getOrInsertComputed(id, () => new Set()).add(name)
   return !name.includes(REPLACEMENT)
 }
 

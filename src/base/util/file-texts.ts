@@ -13,19 +13,15 @@ export async function findTexts(file: string, texts: readonly string[]): Promise
   const found = new Set<string>()
   const entry = await stat(file).catch(ignoreGone)
   // Opening a named pipe would block.
-  const handle = entry?.isFile() ? await open(file).catch(ignoreGone) : null
+  await using handle = entry?.isFile() ? await open(file).catch(ignoreGone) : null
   if (entry === null || handle === null) return found
   const overlap = Math.max(...texts.map(({ length }) => length))
   const buffer = Buffer.allocUnsafe(Math.min(PIECE_BYTES, entry.size + overlap + 1))
-  try {
-    for (let position = 0; ; position += buffer.length - overlap) {
-      const { bytesRead } = await handle.read(buffer, 0, buffer.length, position)
-      const piece = buffer.subarray(0, bytesRead)
-      for (const text of texts) if (!found.has(text) && piece.includes(text)) found.add(text)
-      if (bytesRead < buffer.length) return found
-    }
-  } finally {
-    await handle.close()
+  for (let position = 0; ; position += buffer.length - overlap) {
+    const { bytesRead } = await handle.read(buffer, 0, buffer.length, position)
+    const piece = buffer.subarray(0, bytesRead)
+    for (const text of texts) if (!found.has(text) && piece.includes(text)) found.add(text)
+    if (bytesRead < buffer.length) return found
   }
 }
 

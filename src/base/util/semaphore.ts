@@ -64,8 +64,7 @@ export class KeyedSemaphore<K> {
   }
 
   async take(key: K, signal: AbortSignal): Promise<() => void> {
-    const semaphore = this.#byKey.get(key) ?? new Semaphore(this.#max)
-    this.#byKey.set(key, semaphore)
+    const semaphore = this.#byKey.getOrInsertComputed(key, () => new Semaphore(this.#max))
     const forgetIdle = (): void => {
       if (semaphore.isIdle && this.#byKey.get(key) === semaphore) this.#byKey.delete(key)
     }

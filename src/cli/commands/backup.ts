@@ -7,7 +7,7 @@ import { constants } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import type { Command } from 'commander'
 import { hasLeftRoot } from '../../base/system/credentials.ts'
-import { withCommandLock } from '../../base/system/directory-lock.ts'
+import { acquireNodeLock } from '../../base/system/directory-lock.ts'
 import { shellWord } from '../../base/util/shell-word.ts'
 import { listPorts, loadConfig, readSetting } from '../../config/index.ts'
 import type { BackupResult } from '../../operator/admin-api/index.ts'
@@ -237,7 +237,10 @@ async function runRestore(
       restoreBackup(source, dir, { replay, quick, identities, isProgramWhole, ...task })
     )
   const report = await withInputFile(file, restore)
-  if (report.isNewKey) await withCommandLock(dir, async () => (await loadRekey()).adoptNewKey(dir, report.publicKey))
+  if (report.isNewKey) {
+    await using _lock = await acquireNodeLock(dir, 'command')
+    await (await loadRekey()).adoptNewKey(dir, report.publicKey)
+  }
   for (const note of report.notes) printNote(`note: ${note}`)
   if (options.json) return printValue(report)
   printFields([

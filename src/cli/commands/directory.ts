@@ -9,7 +9,7 @@ import { basename, join } from 'node:path'
 import { type Command, Option } from 'commander'
 import type { History } from '../../base/model/history.ts'
 import { DirectoryError } from '../../base/system/directory-error.ts'
-import { withCommandLock } from '../../base/system/directory-lock.ts'
+import { acquireNodeLock } from '../../base/system/directory-lock.ts'
 import { makeDurable } from '../../base/util/durable-file.ts'
 import { exists, removeAll } from '../../base/util/files.ts'
 import { listSome } from '../../base/util/format.ts'
@@ -221,39 +221,38 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
 async function runRekey(dir: string, options: JsonOption & { force?: boolean }): Promise<void> {
   await requireContractDir(dir)
   const agreed = await readAgreed(dir)
-  await withCommandLock(dir, async () => {
-    const keptIn = options.force ? null : await keepOldKey(dir, agreed)
-    // The directory is usually a fresh copy, and `cp` syncs nothing.
-    await makeDurable(await realpath(dir))
-    const result = await (await loadRekey()).rekeyContractDir(dir)
-    const config = await loadConfig(dir, { checkFiles: false })
-    const id = identify(config)
-    if (keptIn !== null)
-      printNote(printable(`note: the old key is kept in ${keptIn}: delete that file once you do not need it`))
-    if (result.linkedTo !== undefined)
-      printNote(
-        printable(
-          `note: cfg/hp.cfg now links to ${result.linkedTo}. Its former target stays, since another node may use it.`
-        )
-      )
-    if (await exists(contractPaths(dir).integrations))
-      printNote(
-        'note: the node keeps its integrations, with their tokens and webhooks. In a copy, remove those that the original serves: see `hp-p2p integration ls`.'
-      )
-    if (options.json) return printValue({ dir, oldPublicKey: result.oldPublicKey, ...id, dropped: result.dropped })
-    printFields([
-      ['public key', id.publicKey],
-      ['peer id', id.peerId],
-      ['old key', result.oldPublicKey ?? '-'],
-      ['dropped', result.dropped.length === 0 ? '-' : result.dropped.map((name) => `hist/${name}`).join(', ')]
-    ])
-    const entry = adviseOnEntry(agreed !== null && config.network.restrict, id.publicKey)
-    for (const line of [...adviseOnKey(agreed, result), ...entry]) printLine(line)
-  }).catch((error: unknown) => {
+  await using _lock = await acquireNodeLock(dir, 'command').catch((error: unknown) => {
     if (!(error instanceof DirectoryError) || error.code !== 'already-running') throw error
     // If the operator simply stopped and rekeyed it, the network would lose a validator that it still counts on.
     throw new CliError(`${error.message}; if it is a validator, \`hp-p2p unl remove\` its key before that`)
   })
+  const keptIn = options.force ? null : await keepOldKey(dir, agreed)
+  // The directory is usually a fresh copy, and `cp` syncs nothing.
+  await makeDurable(await realpath(dir))
+  const result = await (await loadRekey()).rekeyContractDir(dir)
+  const config = await loadConfig(dir, { checkFiles: false })
+  const id = identify(config)
+  if (keptIn !== null)
+    printNote(printable(`note: the old key is kept in ${keptIn}: delete that file once you do not need it`))
+  if (result.linkedTo !== undefined)
+    printNote(
+      printable(
+        `note: cfg/hp.cfg now links to ${result.linkedTo}. Its former target stays, since another node may use it.`
+      )
+    )
+  if (await exists(contractPaths(dir).integrations))
+    printNote(
+      'note: the node keeps its integrations, with their tokens and webhooks. In a copy, remove those that the original serves: see `hp-p2p integration ls`.'
+    )
+  if (options.json) return printValue({ dir, oldPublicKey: result.oldPublicKey, ...id, dropped: result.dropped })
+  printFields([
+    ['public key', id.publicKey],
+    ['peer id', id.peerId],
+    ['old key', result.oldPublicKey ?? '-'],
+    ['dropped', result.dropped.length === 0 ? '-' : result.dropped.map((name) => `hist/${name}`).join(', ')]
+  ])
+  const entry = adviseOnEntry(agreed !== null && config.network.restrict, id.publicKey)
+  for (const line of [...adviseOnKey(agreed, result), ...entry]) printLine(line)
 }
 
 export function addDirectoryCommands(program: Command): void {

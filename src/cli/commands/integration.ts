@@ -1,7 +1,7 @@
 /** `hp-p2p integration` manages the users for whom a node acts. It works whether or not the node runs. */
 
 import { type Command, InvalidArgumentError } from 'commander'
-import { withCommandLock } from '../../base/system/directory-lock.ts'
+import { acquireNodeLock } from '../../base/system/directory-lock.ts'
 import { DAY_MS, durationMs } from '../../base/util/duration.ts'
 import { formatCount } from '../../base/util/format.ts'
 import { shellWord } from '../../base/util/shell-word.ts'
@@ -119,7 +119,8 @@ async function operate<T>(
   return await orOffline(online, async () => {
     const done = await withLedgersIfAny(dir, use)
     if (done !== null) return done.result
-    return (await withCommandLock(dir, use)).result
+    await using _lock = await acquireNodeLock(dir, 'command')
+    return (await use()).result
   })
 }
 

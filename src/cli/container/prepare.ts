@@ -166,13 +166,9 @@ async function create(plan: Preparation, draft: string): Promise<void> {
 /** The node may start only after this has resolved. A second call on the same volume meanwhile is refused. */
 export async function prepareVolume(plan: Preparation): Promise<void> {
   const work = join(dirname(plan.dir), `.${basename(plan.dir)}.preparing`)
-  const lock = await acquireNodeLock(work, 'command')
-  try {
-    if (await isContractDir(plan.dir)) await checkKey(plan)
-    else if (plan.leavesEmpty) await fetchKey(plan)
-    else await create(plan, join(work, 'node'))
-    await plan.records.unused(plan.name).remove()
-  } finally {
-    await lock.release()
-  }
+  await using _lock = await acquireNodeLock(work, 'command')
+  if (await isContractDir(plan.dir)) await checkKey(plan)
+  else if (plan.leavesEmpty) await fetchKey(plan)
+  else await create(plan, join(work, 'node'))
+  await plan.records.unused(plan.name).remove()
 }

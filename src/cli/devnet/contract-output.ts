@@ -122,8 +122,7 @@ export class ContractOutput {
     }
     for (const path of LOGS.map((name) => join(folder, name))) {
       try {
-        const log = this.#logs.get(path) ?? new FollowedLog(path, show, skipsOld)
-        this.#logs.set(path, log)
+        const log = this.#logs.getOrInsertComputed(path, () => new FollowedLog(path, show, skipsOld))
         log.poll()
       } catch {
         // A contract can make its log unreadable. The node then replaces the file, and a later poll finds it.

@@ -44,7 +44,7 @@ export class BuildOutputs {
     const isIntact =
       built === null ||
       (this.#outputs.every((path) => files.get(path) === built.get(path)) &&
-        [...files.keys()].every((path) => built.has(path)))
+        files.keys().every((path) => built.has(path)))
     if (isIntact) {
       this.#seen = null
       return 'intact'

@@ -37,7 +37,7 @@ export class MergedOutput {
     for (const [label, lines] of this.#blocks) {
       if (this.isFailing && lines.every((line) => this.#seen.has(line))) continue
       const text = lines.join('\n')
-      labelsByText.set(text, [...(labelsByText.get(text) ?? []), label])
+      labelsByText.getOrInsert(text, []).push(label)
     }
     this.#blocks.clear()
     if (this.#seen.size > SEEN_LINES_MAX) this.#seen.clear()

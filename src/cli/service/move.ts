@@ -12,7 +12,7 @@ import { createHash } from 'node:crypto'
 import { chmod, mkdir, readdir, readFile, rename, rm, rmdir } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { asUser } from '../../base/system/credentials.ts'
-import { withCommandLock } from '../../base/system/directory-lock.ts'
+import { acquireNodeLock } from '../../base/system/directory-lock.ts'
 import { makeDurable, replaceFile, syncDir } from '../../base/util/durable-file.ts'
 import { exists, ifThere } from '../../base/util/files.ts'
 import { removeTree } from '../../base/util/remove-tree.ts'
@@ -86,8 +86,10 @@ export async function moveNode(from: OwnedFolder, to: OwnedFolder): Promise<void
   const staging = stagingOf(from, to)
   const { movingConfig } = contractPaths(from.path)
   const key = await asUser(from.owner, async () => {
-    if (!(await isHalfMoved(from.path)))
-      await withCommandLock(from.path, () => copyAndDisable(from, { path: staging, owner: to.owner }))
+    if (!(await isHalfMoved(from.path))) {
+      await using _lock = await acquireNodeLock(from.path, 'command')
+      await copyAndDisable(from, { path: staging, owner: to.owner })
+    }
     return await readPublicKey(movingConfig)
   })
   await asUser(to.owner, async () => {

@@ -105,7 +105,6 @@ const hardLimits = new Map<Resource, number>()
 
 /** Caps a limit at the node's own hard limit, which a child cannot raise. */
 function clamp(value: number, resource: Resource): number {
-  const hard = hardLimits.get(resource) ?? loadLibc().readHardLimit(resource)
-  hardLimits.set(resource, hard)
+  const hard = hardLimits.getOrInsertComputed(resource, () => loadLibc().readHardLimit(resource))
   return Math.min(value, hard)
 }

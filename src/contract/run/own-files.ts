@@ -11,13 +11,9 @@ import { NODE_FOLDERS, OWN_MAX } from '../sandbox/layout.ts'
 export function listOwnFiles(dir: string): string[] {
   const names: string[] = []
   // A contract may have made millions of entries, which readdir would read in one call.
-  const open = opendirSync(dir)
-  try {
-    for (let entry = open.readSync(); entry !== null && names.length < OWN_MAX; entry = open.readSync()) {
-      if (entry.name !== 'state' && !NODE_FOLDERS.includes(entry.name)) names.push(entry.name)
-    }
-  } finally {
-    open.closeSync()
+  using open = opendirSync(dir)
+  for (let entry = open.readSync(); entry !== null && names.length < OWN_MAX; entry = open.readSync()) {
+    if (entry.name !== 'state' && !NODE_FOLDERS.includes(entry.name)) names.push(entry.name)
   }
   return names.sort()
 }

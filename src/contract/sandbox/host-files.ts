@@ -70,8 +70,7 @@ export class HostFiles {
   }
 
   #ask<Answer extends string | null>(question: (path: string) => Answer, path: string): Answer {
-    const answers = this.#answers.get(question) ?? new Map<string, string | null>()
-    this.#answers.set(question, answers)
+    const answers = this.#answers.getOrInsertComputed(question, () => new Map())
     if (!answers.has(path)) {
       answers.set(path, question(path))
       this.#watched = null

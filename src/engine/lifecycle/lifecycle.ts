@@ -20,7 +20,7 @@ export class Lifecycle {
   readonly #log: Logger
   readonly #stopping = new AbortController()
   readonly #closers: { name: string; close: () => unknown }[] = []
-  #resolveStopped!: (error: Error | null) => void
+  readonly #stopped = Promise.withResolvers<Error | null>()
   #stop: Promise<void> | null = null
   #drain = async (): Promise<void> => {}
   #drained: Promise<void> | null = null
@@ -32,9 +32,7 @@ export class Lifecycle {
     // Many parts and open requests listen to the signal, which Node.js would report as a leak.
     setMaxListeners(0, this.signal)
     this.directory = new DirectoryWatch(dir)
-    this.stopped = new Promise((resolve) => {
-      this.#resolveStopped = resolve
-    })
+    this.stopped = this.#stopped.promise
   }
 
   /** Aborted before the first part is closed. */
@@ -67,7 +65,7 @@ export class Lifecycle {
     if (known === null) this.#log.fatal({ err: error }, 'the node cannot continue')
     else this.#log.fatal(known.message)
     const restart = asksForRestart(error) || (error instanceof LedgerStoreError && error.code === 'unmerged')
-    this.#resolveStopped(known ?? new NodeError(`the node cannot continue: ${error.message}`, { restart }))
+    this.#stopped.resolve(known ?? new NodeError(`the node cannot continue: ${error.message}`, { restart }))
   }
 
   /** Stops the node if this background work fails. An error that nobody handles would only be logged. */
@@ -79,7 +77,7 @@ export class Lifecycle {
   restart(reason: string): void {
     if (this.signal.aborted) return
     this.#log.warn(reason)
-    this.#resolveStopped(new NodeError(reason, { restart: true }))
+    this.#stopped.resolve(new NodeError(reason, { restart: true }))
   }
 
   /** A clean stop: the node first finishes what its users wait for. */
@@ -104,7 +102,7 @@ export class Lifecycle {
         this.#log.warn({ err: error }, `${name} did not stop cleanly`)
       }
     }
-    this.#resolveStopped(null)
+    this.#stopped.resolve(null)
   }
 }
 

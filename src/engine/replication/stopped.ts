@@ -5,7 +5,7 @@
 
 import { commandLog } from '../../base/logs/command-log.ts'
 import type { Hash, PublicKey } from '../../base/model/index.ts'
-import { withCommandLock } from '../../base/system/directory-lock.ts'
+import { acquireNodeLock } from '../../base/system/directory-lock.ts'
 import { exists, withOpen } from '../../base/util/files.ts'
 import { ConfigError, contractPaths, readRecoveries } from '../../config/index.ts'
 import { LedgerStore, type LedgerStoreOptions } from '../../storage/ledger/store.ts'
@@ -46,8 +46,9 @@ export function withLedgerStore<T>(dir: string, use: (store: LedgerStore) => Pro
 }
 
 /** Like `withLedgerStore`, but also locks the directory. @throws DirectoryError if its node runs */
-export function withStoppedLedgers<T>(dir: string, use: (store: LedgerStore) => Promise<T>): Promise<T> {
-  return withCommandLock(dir, () => withLedgerStore(dir, use))
+export async function withStoppedLedgers<T>(dir: string, use: (store: LedgerStore) => Promise<T>): Promise<T> {
+  await using _lock = await acquireNodeLock(dir, 'command')
+  return await withLedgerStore(dir, use)
 }
 
 export function openStateStore(dir: string, log = commandLog(), isGuarded = false): Promise<StateStore> {

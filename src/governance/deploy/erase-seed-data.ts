@@ -18,16 +18,11 @@ const RECORD_BYTES_MAX = 1024 * 1024
 
 /** Reads the committed state, because an execution that is under way may still be undone. */
 async function listProvided(state: Pick<SharedState, 'pin'>): Promise<string[]> {
-  const pinned = await state.pin()
-  try {
-    const file = pinned?.tree.children.get(RECORD)
-    if (pinned === undefined || file?.kind !== 'file' || file.size > RECORD_BYTES_MAX) return []
-    const pieces: Uint8Array[] = []
-    for await (const piece of pinned.read(RECORD, file, RECORD_BYTES_MAX)) pieces.push(piece)
-    return Buffer.concat(pieces).toString().split('\n').filter(Boolean)
-  } finally {
-    pinned?.release()
-  }
+  using pinned = await state.pin()
+  const file = pinned?.tree.children.get(RECORD)
+  if (pinned === undefined || file?.kind !== 'file' || file.size > RECORD_BYTES_MAX) return []
+  const pieces = await Array.fromAsync(pinned.read(RECORD, file, RECORD_BYTES_MAX))
+  return Buffer.concat(pieces).toString().split('\n').filter(Boolean)
 }
 
 /** @returns true if anything was removed */

@@ -191,17 +191,13 @@ function gunzip(place: string): AsyncIterable<Buffer> {
 /** Yields the start of each deflated entry that the central directory lists. Entries that are only stored need no unpacking. */
 async function* unzip(place: string, size: number): AsyncGenerator<Buffer> {
   const length = Math.min(size, ZIP_TAIL_BYTES)
-  const file = await open(place)
-  try {
-    const tail = await readRange(file, size - length, length)
-    for (let at = tail.indexOf(ZIP_RECORD); at >= 0 && at + 46 < tail.length; at = tail.indexOf(ZIP_RECORD, at + 4)) {
-      const name = tail.toString('latin1', at + 46, at + 46 + tail.readUInt16LE(at + 28))
-      // A jar has tens of thousands of classes.
-      if (tail.readUInt16LE(at + 10) !== 8 || name.endsWith('.class')) continue
-      yield await inflateEntry(file, tail.readUInt32LE(at + 42), Math.min(tail.readUInt32LE(at + 20), ZIP_ENTRY_BYTES))
-    }
-  } finally {
-    await file.close()
+  await using file = await open(place)
+  const tail = await readRange(file, size - length, length)
+  for (let at = tail.indexOf(ZIP_RECORD); at >= 0 && at + 46 < tail.length; at = tail.indexOf(ZIP_RECORD, at + 4)) {
+    const name = tail.toString('latin1', at + 46, at + 46 + tail.readUInt16LE(at + 28))
+    // A jar has tens of thousands of classes.
+    if (tail.readUInt16LE(at + 10) !== 8 || name.endsWith('.class')) continue
+    yield await inflateEntry(file, tail.readUInt32LE(at + 42), Math.min(tail.readUInt32LE(at + 20), ZIP_ENTRY_BYTES))
   }
 }
 

@@ -87,7 +87,7 @@ export class AddressBook {
     let known = this.#peers.get(peer)
     if (known === undefined) {
       if (this.#peers.size >= this.#limits.maxKnownPeers) {
-        const victim = [...this.#peers.keys()].find(mayEvict)
+        const victim = this.#peers.keys().find(mayEvict)
         if (victim === undefined) return
         this.forget(victim)
       }

@@ -135,8 +135,7 @@ export class Liveness {
     const missing = this.#parts.members.validators().filter((key) => key !== self && peers.get(key) === undefined)
     for (const key of this.#logMs.keys()) if (!missing.includes(key)) this.#logMs.delete(key)
     for (const key of missing) {
-      const dueMs = this.#logMs.get(key) ?? nowMs + LOG_MISSING_AFTER_MS
-      this.#logMs.set(key, dueMs)
+      const dueMs = this.#logMs.getOrInsert(key, nowMs + LOG_MISSING_AFTER_MS)
       if (nowMs < dueMs) continue
       this.#logMs.set(key, nowMs + LOG_MISSING_MS)
       const reason = (peers.notes.lastError(key) ?? dialer.lastError(key))?.text ?? 'it was not dialled yet'

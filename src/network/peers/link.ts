@@ -44,11 +44,10 @@ export class Link {
   /** Counts the streams that the peer opened before hello was complete. */
   earlyStreams = 0
   clockOffsetMs = 0
-  settle!: (key: PublicKey | null) => void
+  readonly #admission = Promise.withResolvers<PublicKey | null>()
+  readonly settle = this.#admission.resolve
   /** Resolves with the peer's key once hello has succeeded, or with null if the link closes first. */
-  readonly admitted = new Promise<PublicKey | null>((resolve) => {
-    this.settle = resolve
-  })
+  readonly admitted = this.#admission.promise
   /** True if this node's hello on the link reported no other working connection. */
   saidAlone = false
   /** The status that this node sent in its hello on the link, until a status request replaces it. */

@@ -131,7 +131,7 @@ export class Greeter {
   async #hello(link: Link, stream: Stream, dialled: boolean): Promise<void> {
     link.helloStarted = true
     const { publicKey } = link
-    const deadline = new Deadline(this.#parts.limits.helloTimeoutMs, this.#parts.tasks.signal, true)
+    using deadline = new Deadline(this.#parts.limits.helloTimeoutMs, this.#parts.tasks.signal, true)
     try {
       const alone = (): boolean => {
         link.saidAlone = !this.#parts.peers.isResponsive(publicKey)
@@ -174,8 +174,6 @@ export class Greeter {
     } catch (error) {
       stream.abort(toError(error))
       this.#failHello(link, error)
-    } finally {
-      deadline.clear()
     }
   }
 

@@ -164,15 +164,11 @@ export class Inviter {
   }
 
   async #answer(stream: Stream, respond: Responder): Promise<void> {
-    const deadline = new Deadline(ANSWER_TIMEOUT_MS, undefined, true)
-    try {
-      const answer = await respond(deadline)
-      if (typeof answer === 'string') await writeFrame(stream, FRAME_ERROR, Buffer.from(answer), deadline)
-      else await writeFrame(stream, FRAME_MESSAGE, answer, deadline)
-      await finishStream(stream)
-    } finally {
-      deadline.clear()
-    }
+    using deadline = new Deadline(ANSWER_TIMEOUT_MS, undefined, true)
+    const answer = await respond(deadline)
+    if (typeof answer === 'string') await writeFrame(stream, FRAME_ERROR, Buffer.from(answer), deadline)
+    else await writeFrame(stream, FRAME_MESSAGE, answer, deadline)
+    await finishStream(stream)
   }
 }
 

@@ -184,8 +184,7 @@ export class StatusExchange {
     const nowMs = performance.now()
     let due: { peer: Peer; askedMs: number } | undefined
     for (const peer of peers.all()) {
-      const askedMs = this.#askedMs.get(peer) ?? nowMs - CLOCK_AGE_MAX_MS + FIRST_ASK_MS
-      this.#askedMs.set(peer, askedMs)
+      const askedMs = this.#askedMs.getOrInsert(peer, nowMs - CLOCK_AGE_MAX_MS + FIRST_ASK_MS)
       if (askedMs < (due?.askedMs ?? nowMs - CLOCK_AGE_MAX_MS)) due = { peer, askedMs }
     }
     // Setting this machine's clock outdates every offset, and users are served by those of the validators.

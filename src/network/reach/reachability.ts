@@ -290,15 +290,13 @@ export class Reachability {
   async #tryAddress(text: string, from: PublicKey, remote: string, signal: AbortSignal): Promise<boolean> {
     // A handshake has twice the round trips of a request.
     const slackMs = () => Math.min(2 * slackOf(this.#parts.peers.get(from)), HANDSHAKE_SLACK_MAX_MS)
-    const deadline = new Deadline(PROBE_TIMEOUT_MS, signal, true).allowing(slackMs)
+    using deadline = new Deadline(PROBE_TIMEOUT_MS, signal, true).allowing(slackMs)
     try {
       const { transport } = parseAddress(text)
       if (needsRelay(transport) || ipOf(transport) === null || ipOf(transport) !== ipOf(remote)) return false
       return await this.#parts.endpoint.probe(withPeerId(transport, from), deadline.signal)
     } catch {
       return false
-    } finally {
-      deadline.clear()
     }
   }
 }

@@ -68,7 +68,7 @@ export class RelayReport {
     for (const peer of all.filter(({ publicKey, primary }) => primary.relayed && members.isValidator(publicKey))) {
       const relay = relayKeyOf(peer.primary.connection.remoteAddr.toString())
       if (relay === null) return undefined
-      carried.set(relay, [...(carried.get(relay) ?? []), peer.publicKey])
+      carried.getOrInsert(relay, []).push(peer.publicKey)
     }
     if (carried.size === 0) return []
     if (carried.size > MAX_REPORTED_RELAYS) return undefined

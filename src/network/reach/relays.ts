@@ -142,7 +142,7 @@ export class Relays {
   }
 
   #heldStranger(): PublicKey | undefined {
-    return [...this.#held.keys()].find((key) => !this.#parts.members.isValidator(key))
+    return this.#held.keys().find((key) => !this.#parts.members.isValidator(key))
   }
 
   /** Prefers validators. Each node orders them differently, which spreads the load. */

@@ -125,7 +125,7 @@ export class RequestClient {
       this.#sendRequest(stream, peer, body, whole.signal).catch(() => {})
       await confirmed
       opening.clear()
-      this.#accepted.set(connection, (this.#accepted.get(connection) ?? new Set<string>()).add(protocol))
+      this.#accepted.getOrInsertComputed(connection, () => new Set()).add(protocol)
       let waitMs = timeouts.firstByteMs ?? limits.firstByteTimeoutMs
       while (true) {
         const maxBytes = options.maxResponseBytes ?? limits.maxResponseBytes
@@ -172,7 +172,7 @@ export class RequestClient {
   }
 
   async #readAnswer(reader: FrameReader, maxBytes: number, waitMs: number, step: Step): Promise<Frame> {
-    const deadline = step(waitMs)
+    using deadline = step(waitMs)
     try {
       const frame = await reader.read(maxBytes, deadline)
       if (frame === null) throw new RequestError('closed', 'the peer ended the stream before its answer was complete')
@@ -184,8 +184,6 @@ export class RequestClient {
     } catch (error) {
       if (deadline.timedOut) throw new RequestError('timeout', `no answer in ${waitMs} ms`, error)
       throw error
-    } finally {
-      deadline.clear()
     }
   }
 }

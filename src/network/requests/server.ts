@@ -166,7 +166,7 @@ export class RequestServer {
     signal: AbortSignal
   ): Promise<Uint8Array> {
     // The deadline is fixed, so that a peer that trickles bytes cannot hold a slot for ever.
-    const deadline = new Deadline(this.#parts.limits.firstByteTimeoutMs, signal, true)
+    using deadline = new Deadline(this.#parts.limits.firstByteTimeoutMs, signal, true)
     deadline.allowing(() => slackOf(this.#parts.peers.get(peer)))
     try {
       const frame = await reader.read(registration.maxRequestBytes, deadline)
@@ -189,8 +189,6 @@ export class RequestServer {
         throw new RequestError('refused', 'the request is not a frame', error)
       }
       throw error
-    } finally {
-      deadline.clear()
     }
   }
 
@@ -235,14 +233,12 @@ export class RequestServer {
     const onEnd = (): void => controller.abort(signal.reason)
     signal.addEventListener('abort', onEnd, { once: true })
     const timed = async <T>(work: Promise<T>): Promise<T> => {
-      const deadline = new Deadline(handlerTimeoutMs, signal).allowing(() => slackOf(this.#parts.peers.get(peer)))
+      using deadline = new Deadline(handlerTimeoutMs, signal).allowing(() => slackOf(this.#parts.peers.get(peer)))
       try {
         return await raceAbort(work, deadline.signal)
       } catch (error) {
         if (deadline.timedOut) throw new RequestError('timeout', 'the peer took too long to answer', error)
         throw error
-      } finally {
-        deadline.clear()
       }
     }
     const send = async (body: Uint8Array): Promise<void> => {
@@ -277,18 +273,14 @@ export class RequestServer {
   async #awaitTime(peer: PublicKey, signal: AbortSignal): Promise<void> {
     const time = this.#parts.time.answerTime(peer)
     if (time === null || time.spend(0) < REST_MIN_MS) return
-    const ends: (() => void)[] = []
-    try {
-      for (const key of [peer, time]) ends.unshift(await this.#throttled.take(key, signal))
-      for (let restMs = time.spend(0); restMs >= REST_MIN_MS; restMs = time.spend(0)) {
-        if (this.#parts.time.answerTime(peer) === null) return
-        await sleep(Math.min(restMs, REST_MAX_MS), undefined, { signal })
-      }
-      // The charge keeps the whole queue from waking together.
-      time.spend(WAKE_MS)
-    } finally {
-      for (const end of ends) end()
+    using permits = new DisposableStack()
+    for (const key of [peer, time]) permits.defer(await this.#throttled.take(key, signal))
+    for (let restMs = time.spend(0); restMs >= REST_MIN_MS; restMs = time.spend(0)) {
+      if (this.#parts.time.answerTime(peer) === null) return
+      await sleep(Math.min(restMs, REST_MAX_MS), undefined, { signal })
     }
+    // The charge keeps the whole queue from waking together.
+    time.spend(WAKE_MS)
   }
 }
 

@@ -38,15 +38,11 @@ export async function sendFrame(
   body: Uint8Array,
   signal: AbortSignal
 ): Promise<void> {
-  const deadline = new Deadline(parts.limits.stallTimeoutMs, signal).allowing(() => slackOf(parts.peers.get(peer)))
-  try {
-    const workMs = startWorkTimer()
-    const writing = writeFrame(stream, kind, body, deadline)
-    // The synchronous part of the write covers encryption and the system call.
-    parts.time.answerTime(peer)?.spend(workMs())
-    await writing
-    parts.peers.count(peer, 'out', body.byteLength)
-  } finally {
-    deadline.clear()
-  }
+  using deadline = new Deadline(parts.limits.stallTimeoutMs, signal).allowing(() => slackOf(parts.peers.get(peer)))
+  const workMs = startWorkTimer()
+  const writing = writeFrame(stream, kind, body, deadline)
+  // The synchronous part of the write covers encryption and the system call.
+  parts.time.answerTime(peer)?.spend(workMs())
+  await writing
+  parts.peers.count(peer, 'out', body.byteLength)
 }

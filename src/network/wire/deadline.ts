@@ -68,6 +68,10 @@ export class Deadline {
     this.#parent?.removeEventListener('abort', this.#onParent)
   }
 
+  [Symbol.dispose](): void {
+    this.clear()
+  }
+
   #wait(waitMs: number): void {
     this.#timer = setTimeout(() => {
       const leftMs = Math.max(this.#dueMs, this.#credit?.untilMs ?? 0) + (this.#slackMs?.() ?? 0) - activeNow()

@@ -66,13 +66,11 @@ async function inTime<T>(verb: string, options: CallOptions, work: (signal: Abor
   const { timeoutMs = DEFAULT_TIMEOUT_MS, signal } = options
   const overdue = new AbortController()
   const expire = () => overdue.abort(new AdminError('timeout', `the node did not ${verb} within ${timeoutMs} ms`))
-  const timer = setTimeout(expire, timeoutMs)
+  using _timer = setTimeout(expire, timeoutMs)
   try {
     return await work(signal ? AbortSignal.any([overdue.signal, signal]) : overdue.signal)
   } catch (error) {
     throw signal?.reason ?? overdue.signal.reason ?? error
-  } finally {
-    clearTimeout(timer)
   }
 }
 

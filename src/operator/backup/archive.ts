@@ -270,6 +270,10 @@ export class ArchiveReader {
     await this.#ownFile?.close()
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
   #content(): AsyncGenerator<Buffer> {
     return this.#stream ?? this.#check(readPieces(this.#file as FileHandle, this.bytes, PIECE_BYTES))
   }

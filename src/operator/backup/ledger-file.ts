@@ -50,27 +50,20 @@ export async function exportLedgers(
   target: ArchiveTarget,
   options: ExportOptions = {}
 ): Promise<ExportView> {
-  const unpin = await store.pin()
-  try {
-    const range = await store.rangeOf(options.from ?? options.to ?? store.first())
-    const last = options.to ?? range.tip().seq
-    const first = options.from ?? Math.min(range.first(), last + 1)
-    if (first < range.first() && store.older.awaited !== null)
-      throw new ArchiveError('missing', `ledger ${first} is not here yet: the oldest one so far is ${range.first()}`)
-    const ranges = [...store.earlier(), { first: store.first(), last: store.tip().seq }]
-    const apart = ranges.filter((other) => other.first !== range.first() && other.first <= other.last)
-    if (apart.length > 0 && last <= store.tip().seq && (first < range.first() || last > range.tip().seq))
-      throw new ArchiveError(
-        'missing',
-        `a file holds ledgers without a gap, and ${describeRanges(ranges)} are kept here`
-      )
-    const write = (archive: ArchiveWriter) => writeLedgerFrames(archive, range, { first, last }, options)
-    const { result: _, ...written } = await writeArchive(target, 'ledgers', write, { nodeDir: options.nodeDir })
-    const awaited = options.from === undefined && store.older.awaited !== null && { awaitedBefore: store.first() }
-    return { ...written, first, last, ...awaited, ...(apart.length > 0 && { apart }) }
-  } finally {
-    unpin()
-  }
+  using _pin = await store.pin()
+  const range = await store.rangeOf(options.from ?? options.to ?? store.first())
+  const last = options.to ?? range.tip().seq
+  const first = options.from ?? Math.min(range.first(), last + 1)
+  if (first < range.first() && store.older.awaited !== null)
+    throw new ArchiveError('missing', `ledger ${first} is not here yet: the oldest one so far is ${range.first()}`)
+  const ranges = [...store.earlier(), { first: store.first(), last: store.tip().seq }]
+  const apart = ranges.filter((other) => other.first !== range.first() && other.first <= other.last)
+  if (apart.length > 0 && last <= store.tip().seq && (first < range.first() || last > range.tip().seq))
+    throw new ArchiveError('missing', `a file holds ledgers without a gap, and ${describeRanges(ranges)} are kept here`)
+  const write = (archive: ArchiveWriter) => writeLedgerFrames(archive, range, { first, last }, options)
+  const { result: _, ...written } = await writeArchive(target, 'ledgers', write, { nodeDir: options.nodeDir })
+  const awaited = options.from === undefined && store.older.awaited !== null && { awaitedBefore: store.first() }
+  return { ...written, first, last, ...awaited, ...(apart.length > 0 && { apart }) }
 }
 
 export type ExportReport = ReturnType<LedgerFrames['report']>
@@ -111,18 +104,13 @@ async function readExport<T>(
   { signal, recoveries }: ReadOptions,
   read: (frames: LedgerFrames) => Promise<T>
 ): Promise<T> {
-  const archive = await ArchiveReader.open(source, 'ledgers', signal)
-  const queue = new FrameQueue(archive.frames(ledgerFrameBytes))
-  try {
-    const result = await read(await LedgerFrames.open(archive, queue, recoveries))
-    const left = await queue.peek()
-    if (left !== null) throw archive.damaged(`a part of type ${left.type} is out of order`)
-    await archive.checkRest()
-    return result
-  } finally {
-    await queue.close()
-    await archive.close()
-  }
+  await using archive = await ArchiveReader.open(source, 'ledgers', signal)
+  await using queue = new FrameQueue(archive.frames(ledgerFrameBytes))
+  const result = await read(await LedgerFrames.open(archive, queue, recoveries))
+  const left = await queue.peek()
+  if (left !== null) throw archive.damaged(`a part of type ${left.type} is out of order`)
+  await archive.checkRest()
+  return result
 }
 
 export interface ImportReport extends Imported {
@@ -235,9 +223,7 @@ async function skipGap(store: LedgerStore, frames: LedgerFrames, path: string): 
   const { base } = frames
   if (base === null || frames.first <= store.tip().seq + 1)
     throw new ArchiveError('damaged', `${path} is damaged: its ranges of ledgers are out of order`)
-  const milestones: Uint8Array[] = []
-  for await (const milestone of frames.start()) milestones.push(milestone)
-  await store.skipTo({ milestones, base })
+  await store.skipTo({ milestones: await Array.fromAsync(frames.start()), base })
 }
 
 /** The store and the file must agree on the ledgers that both contain. */

@@ -80,27 +80,23 @@ export async function writeLedgerFrames(
   { first, last }: KeptRange,
   { onProgress, signal }: LedgerProgress = {}
 ): Promise<void> {
-  const unpin = await store.pin()
-  try {
-    checkRange(store, first, last)
-    await archive.write(LEDGER_FRAMES.genesis, encodeGenesis(store.getGenesis() as Genesis))
-    if (first > 1) await writeStart(archive, store, first - 1)
-    let seq = first
-    for await (const run of store.scan(first, last, { withOutputs: true })) {
-      for (const { ledger, encode, outputsBefore } of run) {
-        signal?.throwIfAborted()
-        await archive.write(LEDGER_FRAMES.ledger, encode())
-        const scanned = seq > first ? outputsBefore : 'none'
-        const outputs = scanned === 'unread' ? await readOutputsBefore(store, ledger.header) : scanned
-        if (outputs !== 'none') await archive.write(LEDGER_FRAMES.outputs, outputs)
-        onProgress?.(seq, last)
-        seq += 1
-      }
+  using _pin = await store.pin()
+  checkRange(store, first, last)
+  await archive.write(LEDGER_FRAMES.genesis, encodeGenesis(store.getGenesis() as Genesis))
+  if (first > 1) await writeStart(archive, store, first - 1)
+  let seq = first
+  for await (const run of store.scan(first, last, { withOutputs: true })) {
+    for (const { ledger, encode, outputsBefore } of run) {
+      signal?.throwIfAborted()
+      await archive.write(LEDGER_FRAMES.ledger, encode())
+      const scanned = seq > first ? outputsBefore : 'none'
+      const outputs = scanned === 'unread' ? await readOutputsBefore(store, ledger.header) : scanned
+      if (outputs !== 'none') await archive.write(LEDGER_FRAMES.outputs, outputs)
+      onProgress?.(seq, last)
+      seq += 1
     }
-    if (seq <= last) throw new ArchiveError('missing', `ledger ${seq} is missing here`)
-  } finally {
-    unpin()
   }
+  if (seq <= last) throw new ArchiveError('missing', `ledger ${seq} is missing here`)
 }
 
 function checkRange(store: KeptLedgers, first: number, last: number): void {
@@ -372,5 +368,9 @@ export class FrameQueue {
 
   async close(): Promise<void> {
     await this.#frames.return(undefined)
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
   }
 }

@@ -111,8 +111,8 @@ export async function restoreBackup(
 ): Promise<RestoreReport> {
   const place = await findPlace(resolve(dir))
   await checkPlace(place)
-  const archive = await ArchiveReader.open(source, 'backup', options.signal, options.identities)
-  const frames = new FrameQueue(archive.frames(backupFrameBytes))
+  await using archive = await ArchiveReader.open(source, 'backup', options.signal, options.identities)
+  await using frames = new FrameQueue(archive.frames(backupFrameBytes))
   const draft = `${place}.${randomBytes(6).toString('hex')}.part`
   try {
     // Nothing is created for a stream that is no backup.
@@ -134,9 +134,6 @@ export async function restoreBackup(
     const isOfContent = error instanceof ArchiveError && ['damaged', 'not-proven'].includes(error.code)
     if (isOfContent || error instanceof ConfigError) await archive.checkRest()
     throw toArchiveError(error, `${place} cannot be restored`)
-  } finally {
-    await frames.close()
-    await archive.close()
   }
 }
 

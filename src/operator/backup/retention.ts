@@ -47,11 +47,7 @@ const FOR_SECRETS_MAX = 4
 /** Reading a backup takes long, and the rule may ask about one several times. */
 export function askOnce<T>(ask: (name: string) => Promise<T>): (name: string) => Promise<T> {
   const answers = new Map<string, Promise<T>>()
-  return (name) => {
-    const answer = answers.get(name) ?? ask(name)
-    answers.set(name, answer)
-    return answer
-  }
+  return (name) => answers.getOrInsertComputed(name, ask)
 }
 
 /**

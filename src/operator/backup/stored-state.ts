@@ -36,30 +36,25 @@ export async function extractState(
   signal?: AbortSignal,
   identities?: string[]
 ): Promise<StoredState> {
-  const archive = await ArchiveReader.open(source, 'backup', signal, identities)
-  const frames = new FrameQueue(archive.frames(backupFrameBytes))
-  try {
-    const { seq, stateRoot } = await takeManifest(archive, frames)
-    if (!Number.isSafeInteger(seq)) throw archive.damaged('its description is invalid')
-    const stateDir = join(folder, 'state')
-    await mkdir(stateDir, { recursive: true })
-    const writer = new EntryWriter(folder, archive, frames)
-    for await (const payload of frames.takeAll(BACKUP_FRAMES.entry)) {
-      signal?.throwIfAborted()
-      const entry = readEntry(archive, payload)
-      if (entry.path.startsWith('state/')) {
-        requireSpare(folder, entry.kind === 'file' ? entry.bytes : 0, temporaryUse("the backup's state"))
-        await writer.write(entry)
-      } else while ((await frames.take(BACKUP_FRAMES.piece)) !== null) signal?.throwIfAborted()
-    }
-    await archive.checkRest()
-    const { root } = await hashState(stateDir)
-    if (root !== stateRoot) throw archive.damaged(`its state has root ${root}, and not the one that it names`)
-    return { stateDir, seq: Math.max(0, (seq as number) - 1), hasLaterResult: false }
-  } finally {
-    await frames.close()
-    await archive.close()
+  await using archive = await ArchiveReader.open(source, 'backup', signal, identities)
+  await using frames = new FrameQueue(archive.frames(backupFrameBytes))
+  const { seq, stateRoot } = await takeManifest(archive, frames)
+  if (!Number.isSafeInteger(seq)) throw archive.damaged('its description is invalid')
+  const stateDir = join(folder, 'state')
+  await mkdir(stateDir, { recursive: true })
+  const writer = new EntryWriter(folder, archive, frames)
+  for await (const payload of frames.takeAll(BACKUP_FRAMES.entry)) {
+    signal?.throwIfAborted()
+    const entry = readEntry(archive, payload)
+    if (entry.path.startsWith('state/')) {
+      requireSpare(folder, entry.kind === 'file' ? entry.bytes : 0, temporaryUse("the backup's state"))
+      await writer.write(entry)
+    } else while ((await frames.take(BACKUP_FRAMES.piece)) !== null) signal?.throwIfAborted()
   }
+  await archive.checkRest()
+  const { root } = await hashState(stateDir)
+  if (root !== stateRoot) throw archive.damaged(`its state has root ${root}, and not the one that it names`)
+  return { stateDir, seq: Math.max(0, (seq as number) - 1), hasLaterResult: false }
 }
 
 /**

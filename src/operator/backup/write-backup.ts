@@ -103,14 +103,13 @@ export async function writeBackup(
   const { ledgers, state } = parts
   const ofPlace =
     options.keys === false || typeof target !== 'string' ? [] : await checkBackupFolder(parts.dir, dirname(target))
-  const unpin = await ledgers.pin()
-  let pinned: PinnedState | undefined
+  using _pin = await ledgers.pin()
   try {
     // A cursor that is read later would be beyond the saved ledgers, and a restored node would take that for a fork.
     const webhooks = await ledgers.getMeta(WEBHOOKS_META)
     const tip = ledgers.tipLink().header
     await awaitCommit(parts, hasWork(tip) ? tip.seq + 1 : tip.seq, options)
-    pinned = await state.pin()
+    using pinned = await state.pin()
     if (pinned === undefined) throw new ArchiveError('missing', NO_AGREED_STATE)
     const result = await writePinned(parts, target, options, pinned, tip.seq, webhooks)
     return { ...result, notes: [...(result.sha256 ? [] : ofPlace), ...result.notes] }
@@ -118,9 +117,6 @@ export async function writeBackup(
     if (!(error instanceof StateError)) throw error
     if (error.code !== 'snapshot-damaged') throw new ArchiveError('io', error.message, { cause: error })
     throw new ArchiveError('missing', `${error.message}, so ${NO_AGREED_STATE}`, { cause: error })
-  } finally {
-    pinned?.release()
-    unpin()
   }
 }
 

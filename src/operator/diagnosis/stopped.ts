@@ -10,7 +10,7 @@ import { pino } from 'pino'
 import { networkIdOf } from '../../base/codec/index.ts'
 import type { ConsensusConfig } from '../../base/model/index.ts'
 import { DirectoryError } from '../../base/system/directory-error.ts'
-import { refuseNewerFormat, withCommandLock } from '../../base/system/directory-lock.ts'
+import { acquireNodeLock, refuseNewerFormat } from '../../base/system/directory-lock.ts'
 import { checkHistory } from '../../base/system/directory-owner.ts'
 import { exists, isReachable, removeAll } from '../../base/util/files.ts'
 import { isDiskFull, messageOf } from '../../base/util/thrown.ts'
@@ -138,13 +138,12 @@ async function examineConfig(
 /** Runs the checks that need the directory's lock. Returns true if a node holds the lock. */
 async function examineLocked(dir: string, config: NodeConfig | null, checks: DoctorCheck[]): Promise<boolean> {
   try {
-    return await withCommandLock(dir, async () => {
-      await examineStores(dir, config, checks)
-      const mayStart = checks.every(({ code }) => code !== 'ledgers-lost')
-      const advice = mayStart ? 'start it with `hp-p2p run`; `doctor` checks more on a running node' : null
-      checks.unshift(check('node', 'note', 'it does not run', advice))
-      return false
-    })
+    await using _lock = await acquireNodeLock(dir, 'command')
+    await examineStores(dir, config, checks)
+    const mayStart = checks.every(({ code }) => code !== 'ledgers-lost')
+    const advice = mayStart ? 'start it with `hp-p2p run`; `doctor` checks more on a running node' : null
+    checks.unshift(check('node', 'note', 'it does not run', advice))
+    return false
   } catch (error) {
     if (isDiskFull(error)) {
       checks.unshift(raise('cannot-start', `it cannot start (${messageOf(error)})`, adviseOnFiles(error, dir)))

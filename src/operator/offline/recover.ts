@@ -10,7 +10,7 @@
 
 import { commandLog } from '../../base/logs/command-log.ts'
 import type { AgreedResult, Hash, PublicKey } from '../../base/model/index.ts'
-import { withCommandLock } from '../../base/system/directory-lock.ts'
+import { acquireNodeLock } from '../../base/system/directory-lock.ts'
 import { hasLedgers } from '../../base/system/directory-owner.ts'
 import { NodeError } from '../../base/util/node-error.ts'
 import { SetAside } from '../../base/util/set-aside.ts'
@@ -125,18 +125,17 @@ export interface AcceptReport {
  * @throws DirectoryError if the node runs; LedgerStoreError; ConfigError
  */
 export async function acceptRecoveries(dir: string, accepted: Hash[], discard: boolean): Promise<AcceptReport> {
-  return await withCommandLock(dir, async () => {
-    const { held, seq } = await readChain(dir)
-    const isDiscarded = discard && accepted.some((hash) => !held.includes(hash))
-    const recoveries = [...new Set([...(isDiscarded ? [] : await readRecoveries(dir)), ...accepted])]
-    await writeRecoveries(dir, recoveries)
-    if (!isDiscarded || seq === 0) {
-      return { recoveries, awaited: recoveries.filter((hash) => !held.includes(hash)), discardedSeq: null }
-    }
-    const { ledgers } = contractPaths(dir)
-    await new SetAside(ledgers, commandLog()).move('abandoned-ledgers', ledgers, 'A recovery has abandoned the ledgers')
-    return { recoveries, awaited: recoveries, discardedSeq: seq }
-  })
+  await using _lock = await acquireNodeLock(dir, 'command')
+  const { held, seq } = await readChain(dir)
+  const isDiscarded = discard && accepted.some((hash) => !held.includes(hash))
+  const recoveries = [...new Set([...(isDiscarded ? [] : await readRecoveries(dir)), ...accepted])]
+  await writeRecoveries(dir, recoveries)
+  if (!isDiscarded || seq === 0) {
+    return { recoveries, awaited: recoveries.filter((hash) => !held.includes(hash)), discardedSeq: null }
+  }
+  const { ledgers } = contractPaths(dir)
+  await new SetAside(ledgers, commandLog()).move('abandoned-ledgers', ledgers, 'A recovery has abandoned the ledgers')
+  return { recoveries, awaited: recoveries, discardedSeq: seq }
 }
 
 async function readChain(dir: string): Promise<{ held: Hash[]; seq: number }> {

@@ -169,7 +169,7 @@ class SchemaPair {
     for (const pair of kept) {
       const { type, table } = pair[0]
       const name = `order of the ${type === 'index' ? 'indexes' : 'triggers'} of ${table}`
-      if (type === 'index' || type === 'trigger') groups.set(name, [...(groups.get(name) ?? []), pair])
+      if (type === 'index' || type === 'trigger') groups.getOrInsert(name, []).push(pair)
     }
     for (const [name, pairs] of groups) {
       const sorted = [...pairs].sort((a, b) => this.#now.indexOf(a[1]) - this.#now.indexOf(b[1]))

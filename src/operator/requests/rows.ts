@@ -110,8 +110,7 @@ export function* rowsOf(
   for (let index = Math.min(from, pairs.length - 1); index >= 0; index--) {
     const pair = pairs[index] as Pair
     if (!pair.user.startsWith(filter.user ?? '')) continue
-    const answer = examined.get(pair.answer) ?? examine(pair.answer)
-    examined.set(pair.answer, answer)
+    const answer = examined.getOrInsertComputed(pair.answer, () => examine(pair.answer))
     if (filter.failed && !answer.hasError && common !== 'failed' && common !== 'retried') continue
     const call = readText(pair.message, budget)
     const own = ownOf(pair)

@@ -32,8 +32,7 @@ export function mapTopology(node: TopologyView, voters: Voters, candidates: read
     down: new Set(others.filter((key) => !voters.peer(key).connected && !voters.isReachedByOthers(key))),
     votes: (key, validators, quorum) => {
       // The judge asks again for each validator that might be removed.
-      const known = answers.get(validators * 1000 + quorum) ?? new Map<PublicKey, boolean | null>()
-      answers.set(validators * 1000 + quorum, known)
+      const known = answers.getOrInsertComputed(validators * 1000 + quorum, () => new Map())
       if (!known.has(key)) known.set(key, voters.votes(key, { validators, quorum }))
       return known.get(key) ?? null
     },

@@ -21,7 +21,7 @@ export class Tokens {
   }
 
   get isEmpty(): boolean {
-    return [...this.#expiries.values()].every((expiryMs) => expiryMs <= Date.now())
+    return this.#expiries.values().every((expiryMs) => expiryMs <= Date.now())
   }
 
   issue(): string {

@@ -176,11 +176,7 @@ function blockOf(content: Uint8Array, index: number): Uint8Array {
 }
 
 async function readBlock(dir: string, path: string, node: FileNode, index: number): Promise<Uint8Array | null> {
-  const source = new BlockSource(dir)
-  try {
-    const block = await source.read(path, node, index)
-    return block === undefined ? null : new Uint8Array(block)
-  } finally {
-    source.close()
-  }
+  using source = new BlockSource(dir)
+  const block = await source.read(path, node, index)
+  return block === undefined ? null : new Uint8Array(block)
 }

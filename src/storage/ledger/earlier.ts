@@ -18,7 +18,7 @@ import type { Chain } from './start.ts'
 
 export interface Owner {
   readonly taken: Pick<DedupRecords, 'readLog'>
-  pin(): Promise<() => void>
+  pin(): Promise<Disposable>
 }
 
 /** The store itself, or one of its earlier ranges. */

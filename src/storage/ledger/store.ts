@@ -429,16 +429,14 @@ export class LedgerStore extends LedgerReader {
     return this.#pins > 0
   }
 
-  /** Suspends pruning and prepending for a reader of a long range, until the reader calls the returned function. */
-  async pin(): Promise<() => void> {
-    let isPinned = true
+  /** Suspends pruning and prepending for a reader of a long range, until the reader disposes of the pin. */
+  async pin(): Promise<Disposable> {
+    const pin = new DisposableStack()
     this.#pins += 1
+    pin.defer(() => void this.#pins--)
     // A batch that is under way still drops ledgers, and moves `first()` only afterwards.
     await this.#pruning.settled()
-    return () => {
-      if (isPinned) this.#pins -= 1
-      isPinned = false
-    }
+    return pin
   }
 
   /**

@@ -61,12 +61,8 @@ const PROGRESS_EVERY = 256
  * ledger's hash, link, time, body and certificate are then checked. Stored outputs must have the agreed root.
  */
 export async function verifyChain(store: KeptLedgers, options: VerifyOptions = {}): Promise<VerifyReport> {
-  const unpin = await store.pin()
-  try {
-    return await new Verification(store, options).run()
-  } finally {
-    unpin()
-  }
+  using _pin = await store.pin()
+  return await new Verification(store, options).run()
 }
 
 /** Verifies all that a store keeps, which includes the ledgers before gaps. */
@@ -74,23 +70,19 @@ export async function verifyKept(
   store: SharedLedgers,
   options: Pick<VerifyOptions, 'onProgress'> = {}
 ): Promise<VerifyReport> {
-  const unpin = await store.pin()
-  try {
-    const earlier = store.earlier()
-    for (const { first, last } of earlier) {
-      const report = await verifyChain(await store.rangeOf(last), options)
-      if (!report.ok) return report
-      const seq = Math.max(first, report.lastSeq + 1)
-      if (seq <= last) return { ...report, ok: false, problem: { seq, part: 'ledger', what: 'it is damaged' } }
-    }
-    const report = await verifyChain(store, options)
-    const newest = report.outputsMissing > 0 ? [{ first: report.firstSeq, last: report.lastSeq }] : []
-    const incomplete = report.ok ? await findMissingOutputs(store, [...earlier, ...newest]) : null
-    if (store.older.wanted !== null) report.awaitedBefore = store.first()
-    return { ...report, ...(earlier.length > 0 && { earlier }), ...(incomplete && { incomplete }) }
-  } finally {
-    unpin()
+  using _pin = await store.pin()
+  const earlier = store.earlier()
+  for (const { first, last } of earlier) {
+    const report = await verifyChain(await store.rangeOf(last), options)
+    if (!report.ok) return report
+    const seq = Math.max(first, report.lastSeq + 1)
+    if (seq <= last) return { ...report, ok: false, problem: { seq, part: 'ledger', what: 'it is damaged' } }
   }
+  const report = await verifyChain(store, options)
+  const newest = report.outputsMissing > 0 ? [{ first: report.firstSeq, last: report.lastSeq }] : []
+  const incomplete = report.ok ? await findMissingOutputs(store, [...earlier, ...newest]) : null
+  if (store.older.wanted !== null) report.awaitedBefore = store.first()
+  return { ...report, ...(earlier.length > 0 && { earlier }), ...(incomplete && { incomplete }) }
 }
 
 /** Leaves out the last ledger of each range, on whose outputs no ledger in the range agrees. */

@@ -290,7 +290,7 @@ export class Replica {
     }
     this.#requireRoom(bytes)
     if (this.#tree === EMPTY_DIR) fs.mkdirSync(this.stateDir, { recursive: true })
-    existing.set(this.#store, (existing.get(this.#store) ?? new Set<Replica>()).add(this))
+    existing.getOrInsertComputed(this.#store, () => new Set()).add(this)
     return changes
   }
 }

@@ -63,8 +63,7 @@ export class Audience {
 function sendToAll(recipients: Iterable<Recipient>, message: Message): void {
   const encoded = new Map<Codec, Uint8Array>()
   for (const { codec, link } of recipients) {
-    const bytes = encoded.get(codec) ?? codec.encode(message)
-    encoded.set(codec, bytes)
+    const bytes = encoded.getOrInsertComputed(codec, () => codec.encode(message))
     link.send(bytes, true)
   }
 }

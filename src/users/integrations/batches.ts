@@ -151,8 +151,6 @@ export class IntegrationRequests {
   }
 
   #signerOf(integration: Integration): Signer {
-    const signer = this.#signers.get(integration) ?? new Signer(Buffer.from(integration.seed, 'hex'))
-    this.#signers.set(integration, signer)
-    return signer
+    return this.#signers.getOrInsertComputed(integration, () => new Signer(Buffer.from(integration.seed, 'hex')))
   }
 }

@@ -120,8 +120,8 @@ class Reader extends LedgerReader {
   }
 
   /** Nothing is pruned here. */
-  pin(): () => void {
-    return () => {}
+  pin(): Disposable {
+    return new DisposableStack()
   }
 }
 

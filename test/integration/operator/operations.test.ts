@@ -16,7 +16,7 @@ it(
   async () => {
     const dir = await mkdtemp(join(tmpdir(), 'hp-operations-'))
     const ledgers = {
-      pin: () => () => {},
+      pin: () => new DisposableStack(),
       tip: () => ({ seq: 1 }),
       first: () => 1,
       older: { awaited: null },

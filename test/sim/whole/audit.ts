@@ -62,7 +62,7 @@ export class Audit {
     if (node === null) return
     const { ledgers, state } = node
     const { checkClosedLedger } = this.#clean
-    const unpin = await ledgers.pin()
+    const pin = await ledgers.pin()
     const tip = ledgers.tip().seq
     for (let seq = Math.max(1, ledgers.first()); seq <= tip; seq++) {
       const stored: StoredLedger | null = await ledgers.get(seq)
@@ -86,7 +86,7 @@ export class Audit {
       const problem = certificate === null ? 'no certificate' : checkClosedLedger(ledger, certificate, before, config)
       if (problem !== null) this.#stage.checks.fail('certificate', `ledger ${seq} of ${of.name}: ${problem}`)
     }
-    unpin()
+    pin[Symbol.dispose]()
     of.stop(() => {
       // Nobody waited for a Byzantine node to catch up.
       if (!this.#stage.isLiar(of)) this.#checkState(of, state.committedRoot)

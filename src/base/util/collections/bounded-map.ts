@@ -8,8 +8,8 @@ export interface WeightLimit<Value> {
 const CURSOR_SETS = 64
 
 /**
- * A map that evicts its oldest entries when it exceeds its bounds. `set` and `touch` make an entry the newest, while `get`
- * and `has` leave the order alone. Iteration goes from the oldest entry to the newest.
+ * A map that evicts its oldest entries when it exceeds its bounds. `set`, `touch` and `getOrInsert` make an entry
+ * the newest, while `get` and `has` leave the order alone. Iteration goes from the oldest entry to the newest.
  * lru-cache would allocate each map's full capacity at once, and most of a node's maps stay nearly empty.
  */
 export class BoundedMap<Key, Value> extends Map<Key, Value> {
@@ -46,6 +46,15 @@ export class BoundedMap<Key, Value> extends Map<Key, Value> {
     const value = this.get(key) ?? create()
     this.set(key, value)
     return value
+  }
+
+  /** The inherited methods would insert without `set`, and so past the bounds. */
+  override getOrInsert(key: Key, value: Value): Value {
+    return this.touch(key, () => value)
+  }
+
+  override getOrInsertComputed(key: Key, create: (key: Key) => Value): Value {
+    return this.touch(key, () => create(key))
   }
 
   override delete(key: Key): boolean {

@@ -1,7 +1,7 @@
 /** A set of values for each key. It forgets a key whose last value is removed. */
 export class SetMap<Key, Value> extends Map<Key, Set<Value>> {
   add(key: Key, value: Value): void {
-    this.set(key, (this.get(key) ?? new Set<Value>()).add(value))
+    this.getOrInsertComputed(key, () => new Set()).add(value)
   }
 
   /** Returns false if the key did not have this value. */

@@ -49,28 +49,23 @@ export async function* readAgreed(
   { dir, from, to, signal }: { dir: string; from: number; to: number; signal: AbortSignal }
 ): AsyncGenerator<AgreedLedger> {
   const path = newScratchPath(dir, 'replay')
-  const archive = await source
+  await using archive = await source
     .export(path, { from, to: to + 1 })
     .then(() => ArchiveReader.open(path, 'ledgers', signal))
     .finally(() => rm(path, { force: true }))
-  try {
-    const queue = new FrameQueue(archive.frames(ledgerFrameBytes))
-    const frames = await LedgerFrames.open(archive, queue, new Set(await readRecoveries(dir)))
-    for await (const _ of frames.start());
-    const base = frames.link.header
-    const { contractId } = frames.genesis
-    let waiting: Pick<AgreedLedger, 'ledger' | 'previous' | 'config' | 'isSkipped'> | undefined
-    for await (const { ledger, outputsBefore } of frames.ledgers()) {
-      const agreed = ledger.header.result
-      const outputs = agreed.outputsRoot === EMPTY_OUTPUTS_ROOT ? [] : outputsBefore
-      const isRepeated = ledger.header.retry?.repeats === true
-      if (waiting !== undefined)
-        yield { ...waiting, contractId, agreed, isRepeated, outputs, nextConfig: frames.config }
-      const previous: Ledger['header'] = waiting?.ledger.header ?? base
-      const { config } = frames
-      waiting = { ledger, previous, config, isSkipped: await isSkipped(ledger, config, async () => previous) }
-    }
-  } finally {
-    await archive.close()
+  const queue = new FrameQueue(archive.frames(ledgerFrameBytes))
+  const frames = await LedgerFrames.open(archive, queue, new Set(await readRecoveries(dir)))
+  for await (const _ of frames.start());
+  const base = frames.link.header
+  const { contractId } = frames.genesis
+  let waiting: Pick<AgreedLedger, 'ledger' | 'previous' | 'config' | 'isSkipped'> | undefined
+  for await (const { ledger, outputsBefore } of frames.ledgers()) {
+    const agreed = ledger.header.result
+    const outputs = agreed.outputsRoot === EMPTY_OUTPUTS_ROOT ? [] : outputsBefore
+    const isRepeated = ledger.header.retry?.repeats === true
+    if (waiting !== undefined) yield { ...waiting, contractId, agreed, isRepeated, outputs, nextConfig: frames.config }
+    const previous: Ledger['header'] = waiting?.ledger.header ?? base
+    const { config } = frames
+    waiting = { ledger, previous, config, isSkipped: await isSkipped(ledger, config, async () => previous) }
   }
 }

@@ -46,10 +46,7 @@ const NAMING_MS = 500
 export async function findRoots(network: Network, signal: AbortSignal): Promise<Hash[]> {
   const votes = new Map<Hash, number>()
   const ending = new AbortController()
-  let hasNamed = (): void => {}
-  const named = new Promise<void>((resolve) => {
-    hasNamed = resolve
-  })
+  const { promise: named, resolve: hasNamed } = Promise.withResolvers<void>()
   const ask = async (peer: PublicKey): Promise<void> => {
     const asking = AbortSignal.any([signal, ending.signal])
     const root = await askStateRoot(network, peer, asking)

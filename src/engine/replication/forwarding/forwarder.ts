@@ -210,7 +210,7 @@ export class Forwarder {
   }
 
   #isFull(): boolean {
-    const bytes = [...this.#live.values()].reduce((sum, { forward }) => sum + forward.part.length, 0)
+    const bytes = this.#live.values().reduce((sum, { forward }) => sum + forward.part.length, 0)
     return this.#live.size >= FORWARDS_MAX || bytes > FORWARDS_BYTES_MAX
   }
 

@@ -83,9 +83,7 @@ export class HeldBlocks {
       if (!roots.delete(root) || roots.size > 0) continue
       this.#blocks.delete(hash)
       const pages = Math.ceil(bytes / PAGE_BYTES)
-      const places = this.#free.get(pages) ?? []
-      this.#free.set(pages, places)
-      places.push(at)
+      this.#free.getOrInsert(pages, []).push(at)
     }
     if (this.#blocks.size === 0) this.clear()
   }

@@ -74,7 +74,7 @@ export class PinnedState {
 
   /** Saves the unread blocks that these changes of the snapshot's files destroy. */
   async beforeWrite(changes: readonly Change[]): Promise<void> {
-    const source = new BlockSource(this.#snapshot.dir)
+    using source = new BlockSource(this.#snapshot.dir)
     const pacer = new Pacer()
     try {
       for (const { file, node, index, hash } of lostBlocks(this.#snapshot.written.node, changes)) {
@@ -91,14 +91,16 @@ export class PinnedState {
       }
     } catch (error) {
       this.#end(toStateError(error, 'keeping the old blocks of a changing state'))
-    } finally {
-      source.close()
     }
   }
 
   /** Frees the saved blocks. Idempotent. */
   release(): void {
     this.#end(new StateError('io', 'the state is closed'))
+  }
+
+  [Symbol.dispose](): void {
+    this.release()
   }
 
   async #readPiece(file: string, node: FileNode, start: number, end: number): Promise<Uint8Array> {

@@ -184,7 +184,7 @@ export class SnapshotReader {
   async #preserve(changes: readonly Change[]): Promise<void> {
     this.#held.dropOld()
     if (this.#held.size === 0) return
-    const source = new BlockSource(this.#snapshot.dir)
+    using source = new BlockSource(this.#snapshot.dir)
     const pacer = new Pacer()
     try {
       for (const { file, node, index, hash } of lostBlocks(this.#snapshot.written.node, changes)) {
@@ -203,8 +203,6 @@ export class SnapshotReader {
     } catch {
       // The disk is full or damaged. Copiers must start again with the next root.
       this.#release()
-    } finally {
-      source.close()
     }
   }
 

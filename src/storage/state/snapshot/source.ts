@@ -77,6 +77,10 @@ export class BlockSource {
     this.#readsInOrder = 0
   }
 
+  [Symbol.dispose](): void {
+    this.close()
+  }
+
   #open(path: string): void {
     if (this.#path === path) return
     this.close()

@@ -84,7 +84,7 @@ export class StagingArea {
     this.found = found
     for (const file of found) {
       const key = file.name.slice(0, KEY_DIGITS)
-      this.#foundByKey.set(key, [...(this.#foundByKey.get(key) ?? []), file])
+      this.#foundByKey.getOrInsert(key, []).push(file)
     }
   }
 

@@ -16,9 +16,7 @@ export function measureTree(dir: DirNode): TreeSize {
 }
 
 function measurePage(page: Page<TreeNode>): TreeSize {
-  const size = measured.get(page) ?? sum(page.values.map(measureNode))
-  measured.set(page, size)
-  return size
+  return measured.getOrInsertComputed(page, () => sum(page.values.map(measureNode)))
 }
 
 export function measureNode(node: TreeNode): TreeSize {
@@ -56,7 +54,5 @@ function findLargestInPage(page: Page<TreeNode>): LargestFile {
     const { path, bytes } = findLargestFile(node)
     return { path: `${name}/${path}`, bytes }
   }
-  const found = largest.get(page) ?? page.values.map(ofEntry).reduce(larger, NO_FILE)
-  largest.set(page, found)
-  return found
+  return largest.getOrInsertComputed(page, () => page.values.map(ofEntry).reduce(larger, NO_FILE))
 }

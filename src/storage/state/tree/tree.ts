@@ -76,9 +76,7 @@ export const EMPTY_ROOT: Hash = rootOf(EMPTY_DIR)
 
 /** The root that names a state, from the top directory. */
 export function rootOf(dir: Pick<DirNode, 'size' | 'hash'>): Hash {
-  const root = roots.get(dir) ?? taggedHash(ROOT_DOMAIN, encodeRootChunk(dir))
-  roots.set(dir, root)
-  return root
+  return roots.getOrInsertComputed(dir, () => taggedHash(ROOT_DOMAIN, encodeRootChunk(dir)))
 }
 
 export function encodeRootChunk(dir: { size: number; hash: Hash }): Buffer {

@@ -150,6 +150,6 @@ export class Gathering {
 
   #explain(): ConfirmRefusal {
     if (!this.#isHopeless && this.#tally.seqs.length >= this.#options.needed) return 'no_agreement'
-    return [...this.#refused.values()].find((refusal) => refusal !== 'unavailable') ?? 'unavailable'
+    return this.#refused.values().find((refusal) => refusal !== 'unavailable') ?? 'unavailable'
   }
 }

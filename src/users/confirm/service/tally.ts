@@ -56,8 +56,12 @@ export class Tally {
       if (!this.#options.reserve(answer.length)) return 'busy'
       this.#answers.set(hash, new Uint8Array(answer))
     }
-    const group = this.#groups.get(`${cursor} ${hash}`) ?? { cursor, seq, hash, votes: new Map<PublicKey, Vote>() }
-    this.#groups.set(`${cursor} ${hash}`, group)
+    const group = this.#groups.getOrInsertComputed(`${cursor} ${hash}`, () => ({
+      cursor,
+      seq,
+      hash,
+      votes: new Map<PublicKey, Vote>()
+    }))
     group.votes.set(key, { signature: new Uint8Array(signature), staleMs, isGap })
     this.#seqs.set(key, seq)
     if (isGap) this.#gapEnds.set(key, seq)
@@ -82,7 +86,7 @@ export class Tally {
 
   /** True if enough validators have signed a hash, but none has sent the answer itself. */
   get lacksOnlyBytes(): boolean {
-    const agreed = [...this.#groups.values()].find(({ votes }) => votes.size >= this.#options.needed)
+    const agreed = this.#groups.values().find(({ votes }) => votes.size >= this.#options.needed)
     return agreed !== undefined && !this.#answers.has(agreed.hash)
   }
 

@@ -75,7 +75,7 @@ export class SignatureExchange {
   #feedFor(validator: PublicKey): SignatureFeed {
     const known = this.#feeds.get(validator)
     if (known !== undefined) return known
-    const isAskedFor = (): boolean => [...this.#answers.values()].some(({ source }) => source === feed)
+    const isAskedFor = (): boolean => this.#answers.values().some(({ source }) => source === feed)
     const feed: SignatureFeed = new SignatureFeed({
       ...this.#options,
       validator,

@@ -332,7 +332,7 @@ export class ReadQueue<Job, Answer> {
   /** A turn that has already run for long will not end soon, and no suspect's runner serves anybody else. */
   #expectsFreeRunner(): boolean {
     const sinceMs = performance.now() - QUEUE_LIMITS.patienceMs
-    return [...this.#running.keys()].some(({ isApart, beganMs }) => !isApart && beganMs > sinceMs)
+    return this.#running.keys().some(({ isApart, beganMs }) => !isApart && beganMs > sinceMs)
   }
 
   /** Also true for a new key if those of its address hold all other slots, in which their first reads might hang. */
@@ -340,9 +340,9 @@ export class ReadQueue<Job, Answer> {
     if (running > 0) return true
     const origin = this.#offenders.originIfUnproven(key)
     if (origin === null || this.#running.size === 0) return false
-    return [...this.#running.keys()].every(({ reads }) =>
-      reads.some(({ user }) => this.#offenders.originIfUnproven(user.key) === origin)
-    )
+    return this.#running
+      .keys()
+      .every(({ reads }) => reads.some(({ user }) => this.#offenders.originIfUnproven(user.key) === origin))
   }
 
   /** Records how a turn has ended whose contract had started. A fault of this node counts against nobody. */
@@ -400,7 +400,7 @@ export class ReadQueue<Job, Answer> {
   }
 
   #dropNewestOf(weigh: (user: UserReads<Job, Answer>) => number): void {
-    const heaviest = [...this.#users.values()].reduce((most, user) => (weigh(user) >= weigh(most) ? user : most))
+    const heaviest = this.#users.values().reduce((most, user) => (weigh(user) >= weigh(most) ? user : most))
     const newest = heaviest.waiting.at(-1) as Read<Job, Answer>
     this.#cancel(newest, new ReadError('busy', 'too many reads wait at this node: try again, or ask another'))
   }

@@ -142,7 +142,7 @@ export class Webhooks {
 
   /** True during an attempt that will submit a reply. */
   get needsIntake(): boolean {
-    return [...this.#senders.values()].some(({ isCalling, integration }) => isCalling && integration.webhook.reply)
+    return this.#senders.values().some(({ isCalling, integration }) => isCalling && integration.webhook.reply)
   }
 
   /** @param untilMs the attempts that are under way may finish until then, by `performance.now()` */
@@ -394,7 +394,7 @@ export class Webhooks {
 
   async #saveAndReview(): Promise<void> {
     if (this.#saveTimer === undefined) return
-    if ([...this.#senders.values()].some((each) => each.stop === 'forked' && !this.#afterFork.has(each)))
+    if (this.#senders.values().some((each) => each.stop === 'forked' && !this.#afterFork.has(each)))
       await this.#review()
     await this.#save(false)
   }

@@ -138,3 +138,14 @@ it('evicts from a bounded map as from a plain list, through many evictions and p
     expect([...map.keys()].join()).toBe(list.join())
   }
 })
+
+test('a BoundedMap keeps its bound under getOrInsert and getOrInsertComputed', () => {
+  const map = new BoundedMap<string, number>(2)
+  expect(map.getOrInsert('a', 1)).toBe(1)
+  expect(map.getOrInsertComputed('bb', (key) => key.length)).toBe(2)
+  expect(map.getOrInsert('a', 9)).toBe(1)
+  map.getOrInsertComputed('c', () => 3)
+  expect([...map.keys()]).toEqual(['a', 'c'])
+  map.getOrInsert('d', 4)
+  expect([...map.keys()]).toEqual(['c', 'd'])
+})

@@ -102,7 +102,7 @@ it('ends a restore that waits for a silent pipe', async () => {
 
 it.each(['stalls', 'leaves'])('releases the ledgers if the reader %s', async (how) => {
   const [unpin, leaving] = [vi.fn(), new AbortController()]
-  vi.spyOn(node.ledgers, 'pin').mockResolvedValue(unpin)
+  vi.spyOn(node.ledgers, 'pin').mockResolvedValue({ [Symbol.dispose]: unpin })
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
   const ended = new Promise<AsyncIterable<Uint8Array>>((resolve) => {
     const lines = streamFile((send) => backUp(node, send, {}).finally(() => resolve(lines)), leaving.signal)

@@ -127,12 +127,12 @@ it('needs a restored backup only while that has ledgers or outputs that the stor
 it('keeps its first ledger while a reader has pinned it', async () => {
   const [whole, store] = [await recentStore(STEPS, 0), await recentStore(STEPS, 90)]
   const proven = await proveRun(store, await readHistoryRun(whole, 90, 5), 'full')
-  const unpin = await store.pin()
+  const pin = await store.pin()
   const prepending = store.prepend(proven!)
   await delay(50)
   await store.sync()
   expect(store.first()).toBe(91)
-  unpin()
+  pin[Symbol.dispose]()
   expect([await prepending, store.first()]).toEqual([true, 86])
 })
 
@@ -143,10 +143,10 @@ it('reports a backfill that waits for a reader, and blames no peer', async () =>
   const peers = { validators: () => [USER] }
   const backfill = new LedgerBackfill({ ledgers, network: network as never, peers, log: pino({ level: 'silent' }) })
   const report = () => examineOutputs({ older: backfill.status } as never)[0]?.found
-  const unpin = await ledgers.pin()
+  const pin = await ledgers.pin()
   const step = backfill.step(new AbortController().signal)
   await expect.poll(report, { timeout: 10_000 }).toContain('waits for a backup')
-  unpin()
+  pin[Symbol.dispose]()
   expect(await step).toBe(true)
   expect(report()).not.toContain('backup')
 })

@@ -336,14 +336,14 @@ describe('LedgerStore', () => {
 
   it('prunes nothing while somebody reads', async () => {
     const store = await open({ history: 1 })
-    const unpins = [await store.pin(), await store.pin()]
+    const pins = [await store.pin(), await store.pin()]
     await fill(store, 200)
     await store.prune(100)
     expect(store.first()).toBe(1)
-    for (let index = 0; index < 3; index++) unpins[0]?.()
+    for (let index = 0; index < 3; index++) pins[0]?.[Symbol.dispose]()
     await store.prune(100)
     expect(store.first()).toBe(1)
-    unpins[1]?.()
+    pins[1]?.[Symbol.dispose]()
     await store.prune(100)
     expect(store.first()).toBe(100)
   })

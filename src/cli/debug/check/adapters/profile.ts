@@ -107,9 +107,11 @@ export async function profileProgram(
       isMisdirected: 2 * unknown.length > inputs.length,
       said: [result.parts.failure ?? '', printed, ...quoted].join('\n'),
       printed,
-      hasWritten: [...changes.keys()].some(
-        (name) => name.startsWith(ITEMS.state) && ![PROFILE_FILE, TIMES_FILE].includes(name.slice(ITEMS.state.length))
-      )
+      hasWritten: changes
+        .keys()
+        .some(
+          (name) => name.startsWith(ITEMS.state) && ![PROFILE_FILE, TIMES_FILE].includes(name.slice(ITEMS.state.length))
+        )
     }
   }
   throw new Error('the profiling run executed no ledger')

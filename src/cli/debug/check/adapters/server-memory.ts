@@ -61,7 +61,9 @@ export function showsFileTimes(
   const isInSpan = (word: string) => Number(word) >= Math.floor(spanMs[0] / 1000) && Number(word) <= spanMs[1] / 1000
   return reference.some((answer, at) => {
     const kept = bagOf(restarted[at] as HttpResponse)
-    return [...bagOf(answer).keys()].some((word) => isInSpan(word) && !kept.has(word))
+    return bagOf(answer)
+      .keys()
+      .some((word) => isInSpan(word) && !kept.has(word))
   })
 }
 
@@ -75,7 +77,7 @@ export function isReworded({
   found: HttpResponse
   missing: string[]
 }): boolean {
-  const count = (bag: Map<string, number>) => [...bag.values()].reduce((sum, each) => sum + each, 0)
+  const count = (bag: Map<string, number>) => bag.values().reduce((sum, each) => sum + each, 0)
   const given = bagOf(found)
   return count(given) >= count(bagOf(expected)) && missing.every((word) => given.has(word))
 }

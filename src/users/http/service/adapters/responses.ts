@@ -94,7 +94,7 @@ export async function sendResponse(exchange: Exchange, response: HttpResponse): 
 function headersForCaller({ headers, body }: HttpResponse, length = body.length): OutgoingHttpHeaders {
   const values = new Map<string, string[]>()
   for (const [name, value] of headers) {
-    if (!NOT_FROM_PROGRAMS.test(name)) values.set(name, [...(values.get(name) ?? []), value])
+    if (!NOT_FROM_PROGRAMS.test(name)) values.getOrInsert(name, []).push(value)
   }
   // Only a type that the program names makes a page.
   const type = length > 0 && { 'content-type': 'application/octet-stream' }

@@ -27,20 +27,16 @@ export class SpooledResponses {
   /** Runs `send` with the file whose name ends the reference to a response's next part. Returns false if there is none, or no room to keep it. */
   async use(nextPart: string, address: string, send: (body: FileBody) => Promise<void>): Promise<boolean> {
     const name = SPOOL_NAME.exec(nextPart)?.[1]
-    const file = name === undefined ? null : await this.#take(name)
+    await using file = name === undefined ? null : await this.#take(name)
     if (file === null) return false
-    try {
-      const stats = await file.stat()
-      const { size } = stats
-      const isWithin =
-        this.#held + size <= HELD_BYTES_MAX.all && this.#heldBy.of(address) + size <= HELD_BYTES_MAX.address
-      if (!stats.isFile() || !isWithin || this.disk.spareBytes() <= 0) return false
-      this.#hold(address, size)
-      await send({ size, pieces: (bytes) => readPieces(file, size, bytes) }).finally(() => this.#hold(address, -size))
-      return true
-    } finally {
-      await file.close()
-    }
+    const stats = await file.stat()
+    const { size } = stats
+    const isWithin =
+      this.#held + size <= HELD_BYTES_MAX.all && this.#heldBy.of(address) + size <= HELD_BYTES_MAX.address
+    if (!stats.isFile() || !isWithin || this.disk.spareBytes() <= 0) return false
+    this.#hold(address, size)
+    await send({ size, pieces: (bytes) => readPieces(file, size, bytes) }).finally(() => this.#hold(address, -size))
+    return true
   }
 
   #hold(address: string, bytes: number): void {
