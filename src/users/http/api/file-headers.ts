@@ -2,7 +2,7 @@
  * Builds the HTTP headers for a file that a contract serves. Users may have chosen the file's name and media type, so
  * both are sanitised: no file may run as a script or a page in the node's origin.
  */
-import { create as contentDisposition } from 'content-disposition'
+import { encodeExtended } from 'content-disposition'
 
 const MEDIA_TYPE = /^([\w!#$&^.+-]{1,127}\/[\w!#$&^.+-]{1,127})\s*(?:;|$)/
 const CHARSET = /;\s*charset="?([\w-]{1,40})"?\s*(?:;|$)/
@@ -36,5 +36,8 @@ function dispositionOf(given: string, type: 'inline' | 'attachment'): string {
   letters.splice(NAME_LETTERS.start, Math.max(0, letters.length - NAME_LETTERS.start - NAME_LETTERS.end))
   const name = letters.join('')
   // Programs that do not know `filename*` also disagree on quotes, percent signs and Latin-1.
-  return contentDisposition(name, { type, fallback: name.replace(/[^ -~]|["%;]/gu, '_') })
+  const plain = name.replace(/[^ -~]|["%;]/gu, '_')
+  // The library's own `create` leaves out the quotes where it may, and many clients look for them.
+  const disposition = `${type}; filename="${plain}"`
+  return plain === name ? disposition : `${disposition}; filename*=${encodeExtended(name)}`
 }
