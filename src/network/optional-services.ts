@@ -42,18 +42,15 @@ interface WebRtcModule {
 const WEBRTC_PACKAGE = '@libp2p/webrtc'
 
 /**
- * Node.js 20 refuses `import()` in code that comes from V8's cache, as the program's does from its second start on. So the
- * call is compiled anew.
+ * The call is compiled here, because the program's bundle runs as a script of `node:vm`, which has no loader. Nor must
+ * the bundler of a host program search for the optional package.
  */
 function importPackage(name: string): Promise<unknown> {
   const options = { filename: import.meta.url, importModuleDynamically: constants.USE_MAIN_CONTEXT_DEFAULT_LOADER }
   return compileFunction('return import(name)', ['name'], options)(name)
 }
 
-/**
- * Loads the WebRTC transport. Its package is optional, because it pulls in 300 MB of React Native. Throws NetworkError
- * 'not-installed' with instructions that avoid that download.
- */
+/** Loads the WebRTC transport, whose large native package is optional. Throws NetworkError 'not-installed'. */
 export async function createWebRtc(stun: readonly string[]): Promise<TransportFactory> {
   let loaded: WebRtcModule
   try {
@@ -63,8 +60,7 @@ export async function createWebRtc(stun: readonly string[]): Promise<TransportFa
     throw new NetworkError(
       'not-installed',
       `webrtc is true, and the package @libp2p/webrtc cannot be loaded (${cause}). Set webrtc to false, or install it beside ` +
-        'hp-p2p: put "overrides": { "react-native-webrtc": "npm:empty-npm-package@1.0.0" } into package.json, so that ' +
-        'React Native (300 MB) is not installed, then run npm install @libp2p/webrtc@6.0.33 (docs/operation.md#behind-a-nat has the commands)',
+        'hp-p2p with npm install @libp2p/webrtc@8.0.6 (docs/operation.md#behind-a-nat has the commands)',
       { cause: error }
     )
   }

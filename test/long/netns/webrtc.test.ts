@@ -19,7 +19,7 @@ async function installWithWebRtc(): Promise<string> {
   const dir = await makeTempDir()
   await writeFile(join(dir, 'package.json'), '{}')
   const commands = (await readFile(join(PACKAGE_DIR, 'docs/operation.md'), 'utf8')).match(/^ *npm .*webrtc.*$/gm) ?? []
-  expect(commands).toHaveLength(2)
+  expect(commands).toHaveLength(1)
   await run(dir, 'bash', '-ec', ['export npm_config_audit=false', ...commands].join('\n'))
   const copy = join(dir, 'hp-p2p')
   for (const name of ['dist', 'package.json']) await cp(join(PACKAGE_DIR, name), join(copy, name), { recursive: true })
