@@ -1,20 +1,27 @@
 /**
- * Installs the package as its users do, and tries what was installed: `npm run check:install [-- tarball | git | client]`.
- * It uses the Node.js that runs it. Under root, everything but `npm pack` runs as the user nobody.
+ * Installs the package as its users do, and tries what was installed:
+ * `npm run check:install [-- [--npm VERSION] tarball | git | client]`. It uses the Node.js that runs it, and by default
+ * its npm. Under root, everything but `npm pack` runs as the user nobody.
  * The tarball holds the working tree, and the git URL the last commit.
  */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
+import { parseArgs } from 'node:util'
 import { findFreeRow } from '../test/helpers/ports.ts'
 
 const ROOT = fileURLToPath(new URL('../', import.meta.url))
+const { values, positionals: ways } = parseArgs({ options: { npm: { type: 'string' } }, allowPositionals: true })
 const STEP_MS = 20 * 60_000
 const PATH = [dirname(process.execPath), ...(process.env.PATH ?? '').split(delimiter)]
   // `npm run` adds the project's tools, which a user does not have.
   .filter((folder) => !folder.includes('node_modules'))
   .join(delimiter)
+
+/** The options that the manual gives for a git URL. */
+const GIT_OPTIONS =
+  readFileSync(join(ROOT, 'docs/reference/operation.md'), 'utf8').match(/--allow-\S+(?=.*git\+https)/g) ?? []
 
 const IMPORTS = `const { VERSION, startNode } = await import('hp-p2p')
   const { HotPocketClient, verifyReceipt } = await import('hp-p2p/client')
@@ -22,6 +29,8 @@ const IMPORTS = `const { VERSION, startNode } = await import('hp-p2p')
   const { startNetwork } = await import('hp-p2p/testing')
   const parts = [startNode, HotPocketClient.connect, verifyReceipt, serve, startNetwork]
   console.log(parts.every((part) => typeof part === 'function') && VERSION)`
+
+const [, FIRST_CONTRACT = ''] = /```js\n(.*?)```/s.exec(readFileSync(join(ROOT, 'README.md'), 'utf8')) ?? []
 
 const CLIENT_IMPORTS = `const { HotPocketClient, verifyReceipt } = await import('hp-p2p/client')
   const { seal } = await import('hp-p2p/seal')
@@ -80,33 +89,37 @@ async function check(way: string, home: string): Promise<void> {
     console.log(`ok    ${way}: ${title}`)
   }
 
-  async function dev(title: string, project: string): Promise<void> {
+  async function dev(
+    title: string,
+    project: string,
+    talk = { input: 'add 2\nadd 3\n', prints: '2\n5\n' }
+  ): Promise<void> {
     const command = ['hp-p2p', 'dev', '--once', '--base-port', String(await findFreeRow(40))]
-    step(title, command, { cwd: join(home, project), input: 'add 2\nadd 3\n', prints: '2\n5\n' })
+    step(title, command, { cwd: join(home, project), ...talk })
   }
 
+  if (values.npm !== undefined)
+    step(`npm ${values.npm}`, ['npm', 'install', '--global', '--prefix', prefix, `npm@${values.npm}`])
   if (way === 'client') {
     step('npm init', ['npm', 'init', '--yes'])
     step('npm install, without a registry', ['npm', 'install', '--offline', '--engine-strict', source])
     return step('import', ['node', '--input-type=module', '--eval', CLIENT_IMPORTS], { prints: 'true []' })
   }
-  step('npm install --global', ['npm', 'install', '--global', '--engine-strict', '--prefix', prefix, source])
+  const options = ['--global', '--engine-strict', '--prefix', prefix, ...(way === 'git' ? GIT_OPTIONS : [])]
+  step('npm install --global', ['npm', 'install', ...options, source])
   // What was installed must not depend on the cache, where npm builds a git URL.
   rmSync(join(home, '.npm'), { recursive: true, force: true })
   step('--version', [join(prefix, 'bin', 'hp-p2p'), '--version'], { prints: version })
   step('init', ['hp-p2p', 'init', 'counter'])
   await dev('dev', 'counter')
-  // A contract's PATH has the system's Node.js first, which may be another one.
-  step('init of a second project', ['hp-p2p', 'init', 'pinned'])
-  const manifest = join(home, 'pinned', 'contract.json')
-  writeFileSync(manifest, JSON.stringify({ ...JSON.parse(readFileSync(manifest, 'utf8')), binary: process.execPath }))
-  await dev('dev with the contract on this Node.js', 'pinned')
+  step("the README's init", ['hp-p2p', 'init', 'hello', '--template', 'node'])
+  writeFileSync(join(home, 'hello/bin/contract.mjs'), FIRST_CONTRACT)
+  await dev("the README's first contract", 'hello', { input: 'Ada\n', prints: 'Hello Ada, you are visitor 1' })
   step('devnet', ['hp-p2p', 'devnet', '--once'], { prints: 'HELLO' })
   step('import', ['node', '--input-type=module', '--eval', IMPORTS], { cwd: join(prefix, 'lib'), prints: version })
 }
 
-console.log(`Node.js ${process.versions.node}, npm ${inCheckout('npm', '--version')}`)
-const ways = process.argv.slice(2)
+console.log(`Node.js ${process.versions.node}, npm ${values.npm ?? inCheckout('npm', '--version')}`)
 for (const way of ways.length > 0 ? ways : Object.keys(SOURCES)) {
   // Root's own TMPDIR may be closed to other users.
   const home = mkdtempSync('/tmp/hp-install-')
