@@ -52,7 +52,7 @@ function chooseVariants(): Variant[] {
     ?.split(',')
     .map((name) => VARIANTS.find((variant) => variant.name === name) ?? refuse(`--variants takes ${NAMES.join()}`))
   return (named ?? VARIANTS).filter((variant) => {
-    const lack = lackOf(variant, values.packages)
+    const lack = lackOf(variant)
     if (lack !== null && named !== undefined) refuse(`${variant.name} ${lack}`)
     if (lack !== null) console.log(`left out: ${variant.name} ${lack}`)
     return lack === null

@@ -37,7 +37,6 @@ jobs:
             properties,
             core,
             search,
-            node-20,
             long-load,
             long-releases,
             long-kernel,

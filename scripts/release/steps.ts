@@ -1,7 +1,6 @@
 /** The steps of the release check. None draws a seed, so each run plays the same scenes. */
 import { affects, checkOfTest } from '../../test/helpers/areas.ts'
 import { tierOf } from '../../test/helpers/tiers.ts'
-import { TEST_FILES } from '../../test/helpers/used-files.ts'
 import { CGROUP_V1, COMMITTED, HISTORY, LONG_NEEDS, MALLOC_DEBUG, MICROMAMBA, ROOT, SANDBOX, X64 } from './needs.ts'
 import { type Plan, toStep } from './plan.ts'
 import type { DependsOn, Step } from './runner.ts'
@@ -16,14 +15,6 @@ const dependenciesOf =
 
 const isQuickTest: DependsOn = (file) => tierOf(file) === 'quick'
 
-const SQLITE_TESTS = TEST_FILES.filter((path) => /^test\/libraries\/sqlite-/.test(path))
-
-/** The prefix is below /tmp, because the user nobody must be able to read it. */
-const onNode = (version: string, command: string): string =>
-  `micromamba create --yes --quiet --no-rc --prefix "$SCRATCH/node" --override-channels --channel conda-forge nodejs=${version}
-  export PATH="$SCRATCH/node/bin:$PATH"
-  ${command}`
-
 /**
  * Packing builds anew, which would take the program away from the step beside this one.
  * The copy leaves out the caches in node_modules, because `cp` fails if another step removes a file there meanwhile.
@@ -31,7 +22,8 @@ const onNode = (version: string, command: string): string =>
 const CHECK_INSTALL = `git clone --quiet . "$SCRATCH/checkout"
   mkdir "$SCRATCH/checkout/node_modules"
   cp -a node_modules/{*,.bin,.package-lock.json} "$SCRATCH/checkout/node_modules"
-  (cd "$SCRATCH/checkout" && node scripts/check-install.ts)`
+  cd "$SCRATCH/checkout"
+  for major in 11 12; do node scripts/check-install.ts --npm "$major"; done`
 
 interface Workers {
   /** Vitest's flag for this does not reach its projects. */
@@ -63,14 +55,7 @@ function longTests(name: string, minutes: number, files: string[], { count, firs
 
 /** Any of the concurrent steps may run beside each other. */
 const PLANS: Plan[] = [
-  {
-    name: 'newest-node',
-    minutes: 8,
-    isConcurrent: true,
-    env: { VITEST_MAX_WORKERS: '1', HP_FIRST_PORT_SHARE: '3' },
-    command: onNode('26', `${CHECK_INSTALL}\n  HP_BUILT=1 HP_TIER=ci vitest run ${SQLITE_TESTS.join(' ')}`),
-    needs: [MICROMAMBA, COMMITTED]
-  },
+  { name: 'install', minutes: 12, isConcurrent: true, command: CHECK_INSTALL, needs: [COMMITTED] },
   {
     name: 'heap-check',
     minutes: 5,
@@ -78,33 +63,10 @@ const PLANS: Plan[] = [
     workers: 2,
     env: { VITEST_MAX_WORKERS: '2', HP_FIRST_PORT_SHARE: '12' },
     // With this, glibc aborts at a write past a block, be it by our native code, a library or Node.js.
-    command: onNode(
-      '24',
-      `export MALLOC_CHECK_=3 LD_PRELOAD=libc_malloc_debug.so.0
-  HP_BUILT=1 HP_TIER=quick vitest run`
-    ),
+    command: `export MALLOC_CHECK_=3 LD_PRELOAD=libc_malloc_debug.so.0
+  HP_BUILT=1 HP_TIER=quick vitest run`,
     dependsOn: (file) => isQuickTest(file) || affects(file, { name: 'step:heap-check', entries: ['vitest.config.ts'] }),
-    needs: [MICROMAMBA, MALLOC_DEBUG]
-  },
-  {
-    name: 'node-20',
-    minutes: 6,
-    isConcurrent: true,
-    workers: 2,
-    env: { VITEST_MAX_WORKERS: '2', HP_FIRST_PORT_SHARE: '14' },
-    command: onNode(
-      '20.19',
-      `HP_BUILT=1 HP_TIER=quick,long HP_FAIL_ON_SKIP=1 vitest run test/unit/ test/smoke/ ${SERIAL_PARTS.webGuide.join(' ')}`
-    ),
-    dependsOn: (file) => isQuickTest(file) || SERIAL_PARTS.webGuide.some((test) => dependenciesOf(test)(file)),
-    needs: LONG_NEEDS
-  },
-  {
-    name: 'oldest-node',
-    minutes: 7,
-    isConcurrent: true,
-    command: onNode('20.19', CHECK_INSTALL),
-    needs: [MICROMAMBA, COMMITTED]
+    needs: [MALLOC_DEBUG]
   },
   longTests('load', 30, SERIAL_PARTS.load, { count: 1, firstPortShare: 1 }),
   longTests('releases', 40, SERIAL_PARTS.releases, { count: 1, firstPortShare: 0 }),

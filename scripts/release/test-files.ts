@@ -26,7 +26,6 @@ export const SERIAL_PARTS = {
   // These two mostly wait, each in a network namespace of its own, so they do run together.
   containers: named('containers/compose', 'containers/kubernetes'),
   kernel: named('service/stock-kernel'),
-  webGuide: named('guides/web-deployment'),
   alone: LONG_FILES.filter((file) => file.startsWith('test/long/alone/'))
 }
 

@@ -290,7 +290,7 @@ export async function loadConfig(dir: string, options: LoadOptions = {}): Promis
   ]
   if (memory.warning !== null) warnings.push(memory.warning)
   const config = normalise({ ...raw, name, contractmemory: memory.memoryBytes, concurrentreads }, paths.dir, warnings)
-  // A small machine lacks memory, and not address space. Node.js 24 would not even start within its share.
+  // A small machine lacks memory, and not address space. Node.js would not even start within its share.
   if (memory.memoryBytes < raw.contractmemory) config.contract.limits.dataBytes = raw.contractmemory
   const { seckey: _, ...settings } = given
   config.settings = { ...settings, pubkey: publicKeyAlone ?? given.pubkey }

@@ -39,7 +39,7 @@ export const isNamedBy = (start: string, name: string): boolean =>
     name.replace(folders, '').startsWith(start)
   )
 
-const INSTALLS = 'installed-package step:newest-node step:oldest-node'
+const INSTALLS = 'installed-package step:install'
 const UPGRADES = 'all-releases releases.test rolling-update rollback'
 const CHECK = 'cli/audit cli/check cli/replay cli/debug/ advice'
 const ADAPTER = `adapters adapted- old-adapters writing-reads differential oracle spinning-thread cli/debug/

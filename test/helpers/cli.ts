@@ -12,11 +12,12 @@ export function runCli(
   args: string[],
   timeoutMs = 120_000,
   input = '',
-  nodejs: string | null = null
+  nodejs: string | null = null,
+  main = MAIN
 ): Promise<CliResult> {
   return new Promise((resolve, reject) => {
     const options = { timeout: timeoutMs, env: environmentWith(nodejs) }
-    execFile(nodejs ?? process.execPath, [MAIN, ...args], options, (error, stdout, stderr) => {
+    execFile(nodejs ?? process.execPath, [main, ...args], options, (error, stdout, stderr) => {
       const code = error === null ? 0 : error.code
       if (typeof code === 'number') resolve({ code, stdout, stderr })
       else reject(error)

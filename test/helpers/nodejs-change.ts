@@ -1,15 +1,15 @@
 /** Four validators follow docs/change-nodejs.md, one after the other. */
 import { join } from 'node:path'
+import { buildSync } from 'esbuild'
 import { expect } from 'vitest'
 import type { ReplayReport } from '../../src/cli/debug/replay/replay.ts'
-import { prepareContract } from '../../src/cli/devnet/contract.ts'
-import { openNetwork } from '../../src/cli/devnet/network.ts'
 import type { DoctorReport } from '../../src/operator/admin-api/index.ts'
 import { GalleryNetwork } from '../gallery/network.ts'
 import { checkOneChain } from './chain.ts'
-import { runCli } from './cli.ts'
+import { type CliResult, runCli } from './cli.ts'
 import { makeTempDir } from './cluster.ts'
-import type { NodeProcess } from './node-process.ts'
+import { MAIN, type NodeProcess } from './node-process.ts'
+import { buildRelease, PREVIOUS_RELEASE } from './old-release.ts'
 import { findFreeRow } from './ports.ts'
 import { type Tree, writeTree } from './trees.ts'
 
@@ -37,8 +37,13 @@ class Operators {
     await this.network.settle()
   }
 
+  /** Runs a command of the release that the first node has. */
+  run(nodejs: string | null, ...args: string[]): Promise<CliResult> {
+    return runCli(args, undefined, '', nodejs, this.first.main)
+  }
+
   async replay(nodejs: string, ...flags: string[]): Promise<ReplayReport> {
-    const { code, stdout, stderr } = await runCli(['replay', this.first.dir, '--json', ...flags], undefined, '', nodejs)
+    const { code, stdout, stderr } = await this.run(nodejs, 'replay', this.first.dir, '--json', ...flags)
     expect(stdout, stderr).not.toBe('')
     const report = JSON.parse(stdout) as ReplayReport
     expect(code).toBe(report.ok ? 0 : 1)
@@ -46,16 +51,16 @@ class Operators {
   }
 
   async examine(name: string, node = this.first): Promise<DoctorReport['checks'][number] | undefined> {
-    const { stdout } = await runCli(['doctor', node.dir, '--json'])
+    const { stdout } = await this.run(null, 'doctor', node.dir, '--json')
     return (JSON.parse(stdout) as DoctorReport).checks.find((check) => check.name === name)
   }
 
-  async restart(index: number, nodejs: string): Promise<void> {
+  async restart(index: number, change: { nodejs: string } | { main: string }): Promise<void> {
     const node = this.network.nodes[index] as NodeProcess
     const countStarts = () => node.log().filter(({ msg }) => msg.startsWith('all nodes restart the server')).length
     await node.stop()
     const starts = countStarts()
-    node.nodejs = nodejs
+    Object.assign(node, change)
     await this.network.startNode(index)
     // A write before the coordinated restart would differ on this node under any Node.js.
     if (this.path === '/') await node.waitFor('the common start', () => countStarts() > starts)
@@ -67,8 +72,17 @@ class Operators {
     await this.write(0)
     await this.write(1)
     expect(await this.replay(nodejs, ...replayFlags)).toMatchObject({ ok: true, findings: [], notes: [] })
+    await this.#restartAll({ nodejs })
+  }
+
+  /** Gives every node this release. */
+  async upgradeAll(): Promise<void> {
+    await this.#restartAll({ main: MAIN })
+  }
+
+  async #restartAll(change: { nodejs: string } | { main: string }): Promise<void> {
     for (const [index, node] of this.network.nodes.entries()) {
-      await this.restart(index, nodejs)
+      await this.restart(index, change)
       await this.write(index)
       await this.write(index + 1)
       expect(await this.network.describeDifferences()).toEqual([])
@@ -79,17 +93,36 @@ class Operators {
   }
 }
 
+/** Builds the previous release, which runs on versions of Node.js that this one refuses. */
+export async function buildPrevious(): Promise<{ main: string; library: string }> {
+  const dir = await makeTempDir()
+  const main = buildRelease(PREVIOUS_RELEASE.commit, dir)
+  const entryPoints = [join(dir, 'src/sdk/contract.ts')]
+  const { outputFiles } = buildSync({ entryPoints, bundle: true, platform: 'node', format: 'esm', write: false })
+  return { main, library: outputFiles[0]?.text ?? '' }
+}
+
+interface Scene {
+  files: Tree | string
+  nodejs: string
+  /** The program of the release that founds the network. */
+  main?: string
+  path?: string
+}
+
 export async function withNetwork(
-  { files, nodejs, path = '/v1/request' }: { files: Tree | string; nodejs: string; path?: string },
+  { files, nodejs, main = MAIN, path = '/v1/request' }: Scene,
   use: (operators: Operators) => Promise<void>
 ): Promise<void> {
   const base = await makeTempDir()
   const project = typeof files === 'string' ? files : writeTree(join(base, 'project'), files)
-  const prepared = await prepareContract(project, join(base, 'build'))
   const basePort = await findFreeRow(NODES * 10)
   const dir = join(base, 'network')
-  const { nodeDirs } = await openNetwork({ dir, nodes: NODES, contract: undefined, prepared, basePort })
-  const nodes = await GalleryNetwork.run({ nodeDirs, basePort, nodejs }, async (network) => {
+  const args = ['devnet', '--dir', dir, '--contract', project, '--base-port', `${basePort}`, '--once']
+  const founded = await runCli(args, 300_000, '', nodejs, main)
+  expect(founded.code, founded.stderr).toBe(0)
+  const nodeDirs = Array.from({ length: NODES }, (_, index) => join(dir, `node${index + 1}`))
+  const nodes = await GalleryNetwork.run({ nodeDirs, basePort, main, nodejs }, async (network) => {
     await use(new Operators(network, path))
     return network.nodes
   })

@@ -65,9 +65,7 @@ const EXPECTED_REASONS = [
   'needs a short queue of inotify',
   'the queue of inotify is too long to overflow',
   'nothing bounds them on this machine: the doctor says so',
-  ...(IS_DEBIAN_12 ? [] : ['needs Debian 12']),
-  // Node.js 20 lacks it. `.ci/run` also runs these tests on the newest Node.js, where they must run.
-  ...(process.versions.node.startsWith('20.') ? ['needs node:sqlite'] : [])
+  ...(IS_DEBIAN_12 ? [] : ['needs Debian 12'])
 ]
 
 export function findUnexpected(tests: SkippedTest[], arch: string = process.arch): SkippedTest[] {

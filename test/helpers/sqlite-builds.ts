@@ -51,10 +51,9 @@ export async function installFromCondaForge(spec: string): Promise<string> {
   return join(dir, 'env')
 }
 
-/** Returns the program of this major version of Node.js. */
-export async function installNode(major: number): Promise<string> {
-  const isOwn = Number.parseInt(process.versions.node, 10) === major
-  return isOwn ? process.execPath : join(await installFromCondaForge(`nodejs=${major}`), 'bin/node')
+/** Returns the program of another version of Node.js. */
+export async function installNode(version: number | string): Promise<string> {
+  return join(await installFromCondaForge(`nodejs=${version}`), 'bin/node')
 }
 
 /** Returns the number of the interface for which a Node.js needs its packages compiled. */
@@ -62,12 +61,10 @@ export const abiOf = async (node: string): Promise<string> =>
   (await run(node, ['-p', 'process.versions.modules'])).stdout.trim()
 
 /** Returns a folder node_modules that holds better-sqlite3, compiled for `node`. */
-export async function installBetterSqlite(node = process.execPath): Promise<string> {
-  const dir = await installOnce(`better-sqlite3-${await abiOf(node)}`, async (cwd) => {
-    // Version 13 does not run on Node.js 20, and a test changes from there to 24 with one version.
-    const isNewest = Number.parseInt((await run(node, ['-p', 'process.versions.node'])).stdout, 10) >= 26
+export async function installBetterSqlite(node = process.execPath, version = '13.3.0'): Promise<string> {
+  const dir = await installOnce(`better-sqlite3-${version}-${await abiOf(node)}`, async (cwd) => {
     const manifest = {
-      dependencies: { 'better-sqlite3': isNewest ? '13.3.0' : '12.11.1' },
+      dependencies: { 'better-sqlite3': version },
       allowScripts: { 'better-sqlite3': true }
     }
     await writeFile(join(cwd, 'package.json'), JSON.stringify(manifest))
@@ -84,7 +81,7 @@ export async function installBetterSqlite(node = process.execPath): Promise<stri
 
 /** Returns a folder node_modules that holds Kysely and Drizzle. */
 export async function installNodeDatabaseLibraries(): Promise<string> {
-  const packages = ['kysely@0.28.21', 'drizzle-orm@0.45.4']
+  const packages = ['kysely@0.29.10', 'drizzle-orm@0.45.4']
   const dir = await installOnce(packages.join('+'), async (cwd) => {
     // `--prefix` would also hide the machine's settings for npm. Drizzle names dozens of drivers as its peers.
     await writeFile(join(cwd, 'package.json'), '{}')
@@ -98,18 +95,12 @@ export async function installNodeDatabaseLibraries(): Promise<string> {
 
 /** Returns a folder that holds SQLAlchemy and peewee for `python3`. */
 export function installPythonDatabaseLibraries(): Promise<string> {
-  const packages = ['sqlalchemy==2.1.10', 'peewee==4.5.4', 'typing_extensions==4.16.0']
+  const packages = ['sqlalchemy==2.1.11', 'peewee==4.5.6', 'typing_extensions==4.16.0']
   return installOnce(packages.join('+'), (dir) =>
     run('python3', ['-m', 'pip', 'install', '--quiet', '--no-deps', '--target', dir, ...packages])
   )
 }
 
-/** Returns a Node.js that has `node:sqlite`. */
-export async function installNodeWithSqlite(): Promise<string> {
-  return HAS_NODE_SQLITE ? process.execPath : await installNode(24)
-}
-
-const HAS_NODE_SQLITE = Number.parseInt(process.versions.node, 10) >= 24
 export const NEEDS_CONDA = needs('micromamba on Linux', process.platform === 'linux' && has('micromamba'))
 export const NEEDS_CXX = needs('c++', has('c++'))
 const python = () => [findPython(), '-B']
@@ -137,8 +128,8 @@ const ALL_BUILDS = [
   {
     name: 'node:sqlite',
     language: 'node',
-    wanted: HAS_NODE_SQLITE ? {} : NEEDS_CONDA,
-    install: async () => [await installNodeWithSqlite()]
+    wanted: {},
+    install: async () => [process.execPath]
   },
   {
     name: 'better-sqlite3',

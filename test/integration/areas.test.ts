@@ -35,7 +35,7 @@ it.each(['src/new/a.ts', 'src/base/util/json.ts', 'package-lock.json', 'test/fix
 it.each([
   ['src/adapters/http/state-copy.ts', 'drawn-servers'],
   ['src/cli/debug/replay/replay.ts', 'releases/old-adapters'],
-  ['scripts/bundle.mjs', 'node-20'],
+  ['scripts/bundle.mjs', 'install'],
   ['src/engine/replication/execution/executor.ts', 'operator/accidents'],
   ['src/engine/replication/driver/journal-format.ts', 'fuzz-known'],
   ['src/users/http/body.ts', 'fuzz-ports-known'],

@@ -67,8 +67,8 @@ it('a checkout has LF although git is set to CRLF', needs('git', await hasTool('
 
 it.each([
   ["process, 'platform', { value: 'win32' }", /^.*use WSL2/],
-  ["process.versions, 'node', { value: '20.18.3' }", /^.*20.18.3 is too old.*20.19/],
-  ["process.versions, 'node', { value: '20.19.0' }", /^$/]
+  ["process.versions, 'node', { value: '24.16.0' }", /^hp-p2p needs Node.js 26 or later, and this is 24.16.0: .*\n$/],
+  ["process.versions, 'node', { value: '26.0.0' }", /^$/]
 ])('with %s, the first words match %s', (fake, words) => {
   const args = ['--import', `data:text/javascript,Object.defineProperty(${fake})`, MAIN, '--version']
   expect(String(spawnSync(process.execPath, args).stderr)).toMatch(words)

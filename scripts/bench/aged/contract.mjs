@@ -1,4 +1,4 @@
-// The aged node's contract. It needs no SQLite, so that it also runs on Node.js 20.
+// The aged node's contract.
 import { serve } from './hp-contract.mjs'
 
 serve(

@@ -1,7 +1,6 @@
 /** `npm run bench bank` compares a bank on two builds and on CometBFT. The method is in docs/development/benchmarks.md. */
 import { createHash } from 'node:crypto'
 import { appendFileSync, readdirSync, readFileSync } from 'node:fs'
-import { isBuiltin } from 'node:module'
 import { availableParallelism, cpus, homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { PACKAGE_DIR } from '../../../dist/base/util/package.js'
@@ -108,8 +107,6 @@ const method = {
 function ownSystem(packageDir: string, { sqliteAccounts, isOnNodeSqlite }: Scene): System {
   if (sqliteAccounts === undefined)
     return (site) => createBankCluster(site, { name: library, accounts, window, packageDir })
-  if (isOnNodeSqlite && !isBuiltin('node:sqlite'))
-    throw new Error('the row sqlite-200mb-node needs Node.js 22.15 or later')
   const name = isOnNodeSqlite ? 'node-sqlite' : 'sqlite'
   const database = cache.database(sqliteAccounts)
   return (site) => createBankCluster(site, { name, accounts: sqliteAccounts, window, packageDir, database })

@@ -1,6 +1,5 @@
 /** `npm run bench office` compares the web guide's application with PocketBase. The method is in docs/development/benchmarks.md. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { isBuiltin } from 'node:module'
 import { availableParallelism, cpus, homedir, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { PACKAGE_DIR } from '../../../dist/base/util/package.js'
@@ -56,7 +55,6 @@ const [usual, crowd] = [readCounts('pages'), readCounts('crowd')]
 const seconds = readCount(values.seconds, 'seconds', 1)
 const wantedStarts = readCount(values.starts, 'starts', values.publish ? STARTS_MIN : 1)
 const build = readBuild('this', values.this)
-if (!isBuiltin('node:sqlite')) refuse('this benchmark needs Node.js 22.15 or later')
 
 const contenders = [...new Set(readCounts('nodes'))].map(
   (size): Contender => ({

@@ -24,7 +24,7 @@ const USAGE = `usage: npm run bench return -- [options]
   --eager          stop the next validator as soon as \`status\` allows it
   --rotate         the liar connects to one validator after another
   --reserve CORES  on a shared machine: all nodes together get so many cores ahead of other work, and no more
-It needs Linux, root, control groups, iproute2, Python, and Node.js 24.`
+It needs Linux, root, control groups, iproute2 and Python.`
 const HEAD = 'Scene|Load|Build|Caught up|Next stop allowed|Worst lag then|Gap|Throughput|Copies|Load average'.split('|')
 
 const { values } = parseOptions(USAGE, {
@@ -55,7 +55,7 @@ const timing = {
   isEager: values.eager
 }
 const reserved = Number(values.reserve) >= 0 ? Number(values.reserve) : refuse(`--reserve takes a number\n${USAGE}`)
-if (process.getuid?.() !== 0 || Number.parseInt(process.versions.node, 10) < 24) refuse(USAGE)
+if (process.getuid?.() !== 0) refuse(USAGE)
 
 const lineOf = (cells: (string | number)[]): string => `| ${cells.join(' | ')} |`
 const seconds = (value: number | null): string => (value === null ? '–' : `${value.toFixed(1)} s`)

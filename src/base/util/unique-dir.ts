@@ -1,6 +1,6 @@
 /**
- * Replaces `fs.mkdtemp` and `fs.mkdtempSync`. On Node.js 24.16, both corrupt the heap once the prefix exceeds about
- * 1,024 bytes, and users choose the node's directory and TMPDIR.
+ * Replaces `fs.mkdtemp` and `fs.mkdtempSync`. On early releases of Node.js 26, both corrupt the heap once the prefix
+ * exceeds about 1,024 bytes (nodejs/node#64770). Users choose the node's directory and TMPDIR.
  */
 import { randomInt } from 'node:crypto'
 import { mkdirSync } from 'node:fs'

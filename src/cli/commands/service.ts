@@ -26,7 +26,7 @@ export function addServiceCommands(program: Command): void {
     .command('install <dir>')
     .description('Install a node as a service that starts at boot, and is backed up each night.')
     .option('--domain <name>', 'serve users at https://<name>, through Caddy')
-    .option('--node <path>', 'run the service on this Node.js, such as /opt/node24/bin/node')
+    .option('--node <path>', 'run the service on this Node.js, such as /opt/node26/bin/node')
   addRecipientOptions(install)
     .option('--copy-to <remote:path>', 'copy the encrypted backups to this rclone destination', onlyOnce('--copy-to'))
     .option('--restic', 'keep the backups in a restic repository, which stores only what has changed')

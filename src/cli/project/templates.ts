@@ -26,7 +26,7 @@ export interface Template {
 
 const TYPESCRIPT: Template = {
   tools: ['node', 'npm'],
-  needs: 'Node.js 20.19 or later with npm',
+  needs: 'Node.js 26 or later with npm',
   source: 'src/contract.ts',
   library: `${VENDORED}/`,
   test: 'npm test',
@@ -40,7 +40,7 @@ const TYPESCRIPT: Template = {
 export const TEMPLATES = {
   node: {
     tools: ['node'],
-    needs: 'Node.js 20.19 or later',
+    needs: 'Node.js 26 or later',
     source: 'bin/contract.mjs',
     library: 'bin/hp-contract.mjs',
     test: 'npm test',

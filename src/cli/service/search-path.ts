@@ -32,7 +32,7 @@ export async function findOwnNode(service: Service): Promise<string | null> {
 async function chooseNode(service: Service, named: string | null): Promise<string> {
   if (named !== null) {
     if (findInPath('node', dirname(named)) === named) return named
-    throw usageError(`--node takes the path of a program named node, such as /opt/node24/bin/node, and not ${named}`)
+    throw usageError(`--node takes the path of a program named node, such as /opt/node26/bin/node, and not ${named}`)
   }
   const own = await findOwnNode(service)
   if (own === null || process.execPath !== (await realOf(findInPath('node', SYSTEM_PATH)))) return process.execPath

@@ -59,7 +59,7 @@ export function repairedWebSockets(
 }
 
 /**
- * Fault: a dial takes the global `WebSocket`, which Node.js 20 lacks, and which has no options for limits or names.
+ * Fault: a dial takes the global `WebSocket`, which has no options for limits or names.
  * Repair: this function opens the socket.
  */
 async function connect(url: string, { signal, onProgress }: DialSteps, mayUseProxy: boolean): Promise<WebSocket> {

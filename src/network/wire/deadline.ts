@@ -83,10 +83,7 @@ export class Deadline {
   }
 }
 
-/**
- * Gives `work` a signal that aborts after a time or with its parent. `AbortSignal.timeout` cannot be used: on Node.js
- * 20 it is garbage-collected inside `AbortSignal.any` and never fires.
- */
+/** Gives `work` a signal that aborts after a time on the active clock, or with its parent. */
 export async function withDeadline<T>(
   timeoutMs: number,
   parent: AbortSignal | undefined,

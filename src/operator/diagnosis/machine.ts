@@ -29,9 +29,6 @@ const SYNC_TOO_SLOW_MS = 100
 const SYNC_TOTAL_MS = 3000
 const FILES_LITTLE = 4096
 const SYSTEMS: Partial<Record<NodeJS.Platform, string>> = { linux: 'Linux', darwin: 'macOS' }
-const OLDEST_NODE = { major: 20, minor: 19 }
-/** Nodes answer sooner from this version on. */
-const RECOMMENDED_NODE = 24
 
 /**
  * @param dataDir the folder in which the node keeps its data
@@ -43,17 +40,11 @@ export function examineMachine(dataDir: string, { isOwn = true } = {}): DoctorCh
   return [...own, ...examineSpace(dataDir), ...BLAKE3_WARNINGS.map((words) => raise('slow-hashing', words))]
 }
 
-export function examineRuntime(version = process.version): DoctorCheck {
-  const [major = 0, minor = 0] = version.slice(1).split('.').map(Number)
-  const isOld = major < OLDEST_NODE.major || (major === OLDEST_NODE.major && minor < OLDEST_NODE.minor)
-  if (isOld) return raise('unsupported-runtime', version, `install Node.js ${RECOMMENDED_NODE} or later`)
-  const system = SYSTEMS[process.platform]
-  if (system === undefined)
-    return raise('unsupported-runtime', `${version} on ${process.platform}`, 'run nodes on Linux or macOS')
-  const found = `${version} on ${system} ${process.arch}`
-  if (major >= RECOMMENDED_NODE) return check('Node.js', 'ok', found)
-  const advice = `Node.js ${RECOMMENDED_NODE} or later is faster, but may change the program's results: follow docs/change-nodejs.md`
-  return check('Node.js', 'note', found, advice)
+function examineRuntime(): DoctorCheck {
+  const { version, platform, arch } = process
+  const system = SYSTEMS[platform]
+  if (system === undefined) return raise('unsupported-runtime', `${version} on ${platform}`)
+  return check('Node.js', 'ok', `${version} on ${system} ${arch}`)
 }
 
 /** Checks this process's limit, which is the node's limit if the node is running. */

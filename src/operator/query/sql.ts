@@ -1,6 +1,6 @@
 /**
  * Runs one SQL statement on a database of the state. It uses SQLite's own build for WebAssembly, which the package
- * carries: Node.js 20 has no SQLite, and a contract's driver may be in any language.
+ * carries: `node:sqlite` cannot be confined to a VFS of our own.
  */
 import { isUtf8 } from 'node:buffer'
 import initSqlite, { type Database, type PreparedStatement, type Sqlite3Static } from '@sqlite.org/sqlite-wasm'

@@ -49,12 +49,11 @@ export const VARIANTS: Variant[] = [
 const works = (program: string, ...args: string[]): boolean => spawnSync(program, args).status === 0
 
 /** Why this machine cannot run a variant, or null. */
-export function lackOf({ library, store }: Variant, packages?: string): string | null {
+export function lackOf({ library, store }: Variant): string | null {
   const [program, flag] = LIBRARIES[library].tool
   if (!works(program, flag)) return `needs ${program}`
   if (store === 'server' || store === 'site') return works('bwrap', '--version') ? null : 'needs bubblewrap'
-  if (library !== 'node' || store !== 'db' || packages !== undefined) return null
-  return works('node', '-e', 'require("node:sqlite")') ? null : 'needs Node.js 22.15 or later, or better-sqlite3'
+  return null
 }
 
 async function writeServer(project: string, source = 'server.py'): Promise<void> {

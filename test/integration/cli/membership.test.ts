@@ -341,8 +341,7 @@ describe('doctor', () => {
       'ok',
       'note'
     ])
-    const isCurrent = Number.parseInt(process.versions.node, 10) >= 24
-    expect([stateOf('secret key'), stateOf('Node.js')]).toEqual(['ok', isCurrent ? 'ok' : 'note'])
+    expect([stateOf('secret key'), stateOf('Node.js')]).toEqual(['ok', 'ok'])
     for (const name of ['disk space', 'disk speed', 'open files', 'sandbox']) expect(stateOf(name)).toBeDefined()
     expect(await readFile(join(dir, 'cfg', 'hp.cfg'), 'utf8')).toBe(before)
   })

@@ -77,7 +77,7 @@ describe('a bad cache costs one slow start', () => {
   const FUTURE = new Date('2100-01-01')
 
   it.each([
-    ['release', pretend('process.versions', 'node', "'20.99.0'")],
+    ['release', pretend('process.versions', 'node', "'99.0.0'")],
     ['patch of V8', pretend('process.versions', 'v8', "process.versions.v8 + '1'")],
     ['architecture', pretend('process', 'arch', "'riscv64'")]
   ])('after a change to another %s, and the earlier cache stays good', (_, change) => {

@@ -1,5 +1,5 @@
 import { it } from 'vitest'
-import { withNetwork } from '../../helpers/nodejs-change.ts'
+import { buildPrevious, withNetwork } from '../../helpers/nodejs-change.ts'
 import { installNode, NEEDS_CONDA } from '../../helpers/sqlite-builds.ts'
 import type { Tree } from '../../helpers/trees.ts'
 
@@ -15,10 +15,13 @@ require('node:http').createServer((request, response) => request.resume().on('en
 })).listen(8000)`
 }
 
-it('a network with an adapted server changes from Node.js 20 to 24, node by node', {
+it('an adapted server of the previous release changes from Node.js 24 to this one, and is upgraded', {
   ...NEEDS_CONDA,
   timeout: 1_200_000
 }, async () => {
-  const next = await installNode(24)
-  await withNetwork({ files: SERVER, nodejs: await installNode(20), path: '/' }, (each) => each.changeAll(next))
+  const { main } = await buildPrevious()
+  await withNetwork({ files: SERVER, nodejs: await installNode(24), main, path: '/' }, async (operators) => {
+    await operators.changeAll(process.execPath)
+    await operators.upgradeAll()
+  })
 })

@@ -94,7 +94,7 @@ describe('the client of the packed package', { timeout: 600_000 }, () => {
       const [entry, file] = [`${format}.${ending}`, `out/${bundler}-${platform}.${ending}`]
       const output = `--format=${platform === 'browser' && format === 'cjs' ? 'iife' : format}`
       if (bundler === 'webpack')
-        await run(app, process.execPath, 'webpack.mjs', entry, platform === 'node' ? 'node20' : 'web', file)
+        await run(app, process.execPath, 'webpack.mjs', entry, platform === 'node' ? 'node26' : 'web', file)
       else await run(app, tool('esbuild'), entry, '--bundle', `--platform=${platform}`, output, `--outfile=${file}`)
       return file
     }

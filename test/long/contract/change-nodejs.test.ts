@@ -3,14 +3,17 @@ import { cpSync, readFileSync, rmSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { PACKAGE_DIR } from '../../../src/base/util/package.ts'
-import { runCli } from '../../helpers/cli.ts'
 import { makeTempDir } from '../../helpers/cluster.ts'
-import { withNetwork } from '../../helpers/nodejs-change.ts'
+import { buildPrevious, withNetwork } from '../../helpers/nodejs-change.ts'
 import { abiOf, installBetterSqlite, installNode, NEEDS_CONDA, NEEDS_CXX } from '../../helpers/sqlite-builds.ts'
 import { type Tree, writeTree } from '../../helpers/trees.ts'
 
 /** The first run compiles better-sqlite3 twice. */
 const TIMEOUT = { timeout: 1_200_000 }
+/** The earliest release that runs a node and that conda-forge has. */
+const EARLY_VERSION = '26.1'
+/** The last that is compiled for one version of Node.js. */
+const BETTER_SQLITE = '12.11.1'
 const ADDON = 'better-sqlite3/build/Release/better_sqlite3.node'
 
 const libraryProject = (source: string): Tree => ({
@@ -25,14 +28,14 @@ const libraryProject = (source: string): Tree => ({
   'bin/hp-contract.mjs': readFileSync(join(PACKAGE_DIR, 'dist/sdk/contract.js'), 'utf8')
 })
 
-/** Each program answers with the number of its writes. This one stores V8's words for a text that is not JSON. */
+/** Each program answers with the number of its writes. For a text that is not JSON, this one stores what depends on Node.js. */
 const WITH_STATE = libraryProject(`serve((request, ledger) => {
   const count = ledger.state.get('count', 0) + 1
   ledger.state.set('count', count)
   try {
     ledger.state.set('note/' + count, [JSON.parse(request.text), ledger.time, ledger.random(), 2n ** 70n, count / 7])
   } catch (error) {
-    ledger.state.set('error', error.message)
+    ledger.state.set('error', error.message + process.version)
   }
   return { count }
 })`)
@@ -48,40 +51,51 @@ const WITH_DB = libraryProject(`serve((request, { db }) => {
   create table note(id integer primary key, text, share, written default current_timestamp);
   create index by_text on note(text)\`] })`)
 
-describe('a network changes its Node.js node by node', { ...NEEDS_CONDA, ...TIMEOUT }, () => {
-  it('with ledger.state, from 20 to 24', async () => {
-    await withNetwork({ files: WITH_STATE, nodejs: await installNode(20) }, async (operators) => {
-      expect(await operators.examine('Node.js')).toMatchObject({ state: 'note' })
-      await operators.changeAll(await installNode(24))
+describe('a network of the previous release changes its Node.js node by node', { ...NEEDS_CONDA, ...TIMEOUT }, () => {
+  it.each([
+    ['ledger.state, from 20', WITH_STATE, 20],
+    ['ledger.db on node:sqlite, from 24', WITH_DB, 24]
+  ])('with %s, and is then upgraded', async (_, project, version) => {
+    const { main, library } = await buildPrevious()
+    const files = { ...project, 'bin/hp-contract.mjs': library }
+    await withNetwork({ files, nodejs: await installNode(version), main }, async (operators) => {
+      await operators.changeAll(process.execPath)
+      await operators.upgradeAll()
     })
   })
 
-  it('with ledger.db on node:sqlite, from 24 to 26', async () => {
-    const next = await installNode(26)
-    await withNetwork({ files: WITH_DB, nodejs: await installNode(24) }, (each) => each.changeAll(next))
-  })
-
-  it('with ledger.db on better-sqlite3, from 20 to 24, once the program has both builds', NEEDS_CXX, async () => {
-    const [old, next] = [await installNode(20), await installNode(24)]
-    const project = writeTree(await makeTempDir(), WITH_DB)
+  it('with ledger.db on better-sqlite3 12, from 24, once the program has both builds', NEEDS_CXX, async () => {
+    const [old, next] = [await installNode(24), process.execPath]
+    const { main, library } = await buildPrevious()
+    const project = writeTree(await makeTempDir(), { ...WITH_DB, 'bin/hp-contract.mjs': library })
     const modules = join(project, 'bin/node_modules')
     const filter = (path: string) => !/^(deps|obj|obj\.target|\.deps|.*\.a)$/.test(basename(path))
     for (const name of ['better-sqlite3', 'bindings', 'file-uri-to-path'])
-      cpSync(join(await installBetterSqlite(old), name), join(modules, name), { recursive: true, filter })
-    await withNetwork({ files: project, nodejs: old }, async (operators) => {
+      cpSync(join(await installBetterSqlite(old, BETTER_SQLITE), name), join(modules, name), {
+        recursive: true,
+        filter
+      })
+    await withNetwork({ files: project, nodejs: old, main }, async (operators) => {
       const { first, network } = operators
       await operators.write(0)
       const refused = await operators.replay(next)
       expect(refused.ok).toBe(false)
       const args = ['replay', first.dir, '--seq', String(refused.findings[0]?.seq)]
-      expect((await runCli(args, undefined, '', next)).stdout).toContain('version of Node.js')
+      expect((await operators.run(next, ...args)).stdout).toContain('version of Node.js')
 
       for (const nodejs of [old, next]) {
         const folder = `better-sqlite3/lib/binding/node-v${await abiOf(nodejs)}-${process.platform}-${process.arch}`
-        cpSync(join(await installBetterSqlite(nodejs), ADDON), join(modules, folder, basename(ADDON)))
+        cpSync(join(await installBetterSqlite(nodejs, BETTER_SQLITE), ADDON), join(modules, folder, basename(ADDON)))
       }
       rmSync(join(modules, 'better-sqlite3/build'), { recursive: true })
-      const deployed = await runCli(['deploy', ...network.nodes.map(({ dir }) => dir), project, '--wait', '110'])
+      const deployed = await operators.run(
+        old,
+        'deploy',
+        ...network.nodes.map(({ dir }) => dir),
+        project,
+        '--wait',
+        '110'
+      )
       expect(deployed.code, deployed.stderr).toBe(0)
 
       // Only the old Node.js can execute the ledgers of the old program.
@@ -96,7 +110,7 @@ describe('a network changes its Node.js node by node', { ...NEEDS_CONDA, ...TIME
 
 describe('an operator learns', { ...NEEDS_CONDA, ...TIMEOUT }, () => {
   it('of a result that differs, before any node is changed and after the first', async () => {
-    const [old, next] = [await installNode(20), await installNode(24)]
+    const [old, next] = [await installNode(EARLY_VERSION), process.execPath]
     await withNetwork({ files: WITH_STATE, nodejs: old }, async (operators) => {
       const { first, network } = operators
       await first.waitFor('idle ledgers', ({ seq }) => seq > 3)
@@ -105,7 +119,7 @@ describe('an operator learns', { ...NEEDS_CONDA, ...TIMEOUT }, () => {
       expect(await operators.replay(old)).toMatchObject({ ok: true, notes: [] })
       expect(await operators.replay(next)).toMatchObject({ ok: false, findings: [{ verdict: 'differs' }] })
 
-      await operators.restart(0, next)
+      await operators.restart(0, { nodejs: next })
       await operators.write(1, '{ broken')
       await first.waitFor('the report', ({ lastDifference }) => lastDifference?.isVoid === false)
       // The node has copied the agreed state by then, and looks healthy.
@@ -113,7 +127,7 @@ describe('an operator learns', { ...NEEDS_CONDA, ...TIMEOUT }, () => {
       expect(await operators.examine('contract')).toMatchObject({ state: 'ok' })
       expect(await operators.examine('results')).toMatchObject({ state: 'warning' })
 
-      await operators.restart(0, old)
+      await operators.restart(0, { nodejs: old })
       await operators.write(0, '{  broken')
       expect(await operators.examine('results')).toBeUndefined()
       expect(await network.hasOneState()).toBe(true)
@@ -121,7 +135,7 @@ describe('an operator learns', { ...NEEDS_CONDA, ...TIMEOUT }, () => {
   })
 
   it('that the program stays on the old Node.js', async () => {
-    const [old, next] = [await installNode(20), await installNode(24)]
+    const [old, next] = [await installNode(EARLY_VERSION), process.execPath]
     const settings = { ...JSON.parse(WITH_STATE['contract.json'] as string), binary: 'bin/contract.mjs', binargs: [] }
     const script = `#!${old}\n${WITH_STATE['bin/contract.mjs']}`
     const files = { ...WITH_STATE, 'contract.json': JSON.stringify(settings), 'bin/contract.mjs': script }

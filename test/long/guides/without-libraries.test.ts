@@ -8,10 +8,9 @@ import { PATIENCE_MS, waitUntil } from '../../helpers/wait.ts'
 import { startReader } from '../../helpers/web-guide.ts'
 
 const PAGE = readFileSync(new URL('../../../docs/without-libraries.md', import.meta.url), 'utf8')
-const NODE = process.version.startsWith('v20') ? 'node --experimental-websocket --no-warnings' : 'node'
 
 it('a plain WebSocket gets the answers of a shell script, and a message that four nodes have signed', async () => {
-  const reader = await startReader(PAGE.replaceAll('$ node ', `$ ${NODE} `))
+  const reader = await startReader(PAGE)
   await reader.followTo(/buy milk/)
   await reader.pressCtrlC()
   await reader.followTo(/dev signers/)

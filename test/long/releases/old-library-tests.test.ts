@@ -109,9 +109,8 @@ it(`today's contract libraries pass the tests of ${name}`, { timeout: 1_800_000 
   expect(files.filter(({ message }) => message !== '')).toEqual([])
   const tests = files.flatMap(({ assertionResults }) => assertionResults)
   expect(tests.filter(({ status }) => status === 'failed')).toEqual([])
-  // The report gives no reason for a skip. Node.js 20 lacks node:sqlite, which ledger.db needs.
-  const excused = process.versions.node.startsWith('20.') ? [...CHANGED, 'node.*ledger.db|ledger.db.*node'] : CHANGED
+  // The report gives no reason for a skip.
   const skipped = tests.filter(({ status }) => status !== 'passed').map(({ fullName }) => fullName)
-  expect(skipped.filter((title) => !excused.some((pattern) => title.match(pattern)))).toEqual([])
+  expect(skipped.filter((title) => !CHANGED.some((pattern) => title.match(pattern)))).toEqual([])
   expect(tests.length).toBeGreaterThan(skipped.length)
 })

@@ -97,7 +97,7 @@ describe('the share of the contract', () => {
     }
   )
 
-  it('leaves Node.js 24 the data that it reserves, unless hp.cfg sets the limit', async () => {
+  it('leaves Node.js the data that it reserves, unless hp.cfg sets the limit', async () => {
     const dataBytesWith = async (name: string, extra: Record<string, unknown>) => {
       await createContractDir(join(dir, name), { extra })
       vi.mocked(readMemoryBytes).mockReturnValueOnce(512e6)

@@ -6,22 +6,10 @@ import { toArguments } from '../../../src/adapters/arguments.ts'
 import { ADAPTER_FILE } from '../../../src/adapters/options.ts'
 import { createContractDir, loadConfig } from '../../../src/config/index.ts'
 import { findOtherNodejs } from '../../../src/governance/programs/other-nodejs.ts'
-import { examineRuntime } from '../../../src/operator/diagnosis/machine.ts'
 import { examineProgram } from '../../../src/operator/diagnosis/program.ts'
 import { makeTempDir } from '../../helpers/cluster.ts'
 import { writeTree } from '../../helpers/trees.ts'
 import { STATUS } from './admin-api/fake-source.ts'
-
-it.each([
-  ['v20.18.3', 'problem'],
-  ['v20.19.0', 'note'],
-  ['v22.15.0', 'note'],
-  ['v24.0.0', 'ok'],
-  ['v26.1.0', 'ok']
-])('doctor judges Node.js %s as: %s', (version, state) => {
-  const advice = state === 'ok' ? null : expect.stringContaining('Node.js 24 or later')
-  expect(examineRuntime(version)).toMatchObject({ state, found: expect.stringContaining(version), advice })
-})
 
 it("finds a program's Node.js that is not this one", async () => {
   const dir = mkdtempSync(join(tmpdir(), 'hp-nodejs-'))

@@ -126,5 +126,5 @@ say('begin')
 if (mode !== 'install') begin()
 await operation()
 say(`end ${performance.now() - startMs} ${calls}`)
-// Node.js 24 can hang for good in an orderly exit (nodejs/node#54918), and no test here needs one.
+// Node.js can hang for good in an orderly exit (nodejs/node#54918), and no test here needs one.
 die()
