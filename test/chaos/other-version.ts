@@ -37,7 +37,7 @@ export const OTHER_VERSIONS: OtherVersion[] = [
 ]
 
 /** A copy of the program under test, changed as `version` says, in `dir`. Returns what to run. */
-export function buildOtherVersion(dir: string, version: OtherVersion): string {
+export function buildOtherVersion(dir: string, version: Pick<OtherVersion, 'changes'>): string {
   const dist = dirname(dirname(MAIN))
   const root = dirname(dist)
   mkdirSync(dir, { recursive: true })

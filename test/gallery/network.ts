@@ -8,6 +8,7 @@ import { prepareContract } from '../../src/cli/devnet/contract.ts'
 import { openNetwork } from '../../src/cli/devnet/network.ts'
 import { loadConfig } from '../../src/config/index.ts'
 import { MAIN, NodeProcess } from '../helpers/node-process.ts'
+import { PREVIOUS_RELEASE } from '../helpers/old-release.ts'
 import { findFreeRow, HOST } from '../helpers/ports.ts'
 import type { Site } from './site.ts'
 import { NODES } from './tour.ts'
@@ -45,6 +46,8 @@ interface Layout {
   checkout?: string | undefined
   /** So many empty files are added to the initial state. */
   files?: number
+  /** The third node runs this program of the previous release, which keeps the network at that release's wire version. */
+  previous?: string
 }
 
 function addFiles(nodeDir: string, count: number): void {
@@ -81,16 +84,21 @@ export class GalleryNetwork implements Site {
 
   /** Runs the project in `dir` during `use`. */
   static async with<T>(
-    { project, dir, nodes, timeout, checkout, files = 0 }: Layout,
+    { project, dir, nodes, timeout, checkout, files = 0, previous }: Layout,
     use: (network: GalleryNetwork) => Promise<T>
   ): Promise<T> {
     const build = await loadBuild(checkout)
     const basePort = await findFreeRow(nodes * PORTS_PER_NODE)
     const contract = await build.prepareContract(project, `${dir}-build`)
-    const prepared = { ...contract, keys: { ...contract.keys, ...(timeout !== undefined && limitsFor(timeout)) } }
+    const keys = {
+      ...contract.keys,
+      ...(timeout !== undefined && limitsFor(timeout)),
+      ...(previous !== undefined && { wireversion: PREVIOUS_RELEASE.wire })
+    }
+    const prepared = { ...contract, keys }
     const { nodeDirs } = await build.openNetwork({ dir, nodes, contract: undefined, prepared, basePort })
     for (const nodeDir of nodeDirs) addFiles(nodeDir, files)
-    return await GalleryNetwork.run({ nodeDirs, basePort, main: build.main }, use)
+    return await GalleryNetwork.run({ nodeDirs, basePort, main: build.main, previous }, use)
   }
 
   /** Runs a network that `devnet` has laid out during `use`. `main` is the program of the nodes, which `nodejs` runs. */
@@ -99,8 +107,9 @@ export class GalleryNetwork implements Site {
       nodeDirs,
       basePort,
       main = MAIN,
-      nodejs
-    }: { nodeDirs: string[]; basePort: number; main?: string; nodejs?: string },
+      nodejs,
+      previous
+    }: { nodeDirs: string[]; basePort: number; main?: string; nodejs?: string; previous?: string | undefined },
     use: (network: GalleryNetwork) => Promise<T>
   ): Promise<T> {
     const made = nodeDirs.map(async (path, index) => {
@@ -114,6 +123,7 @@ export class GalleryNetwork implements Site {
       node.main = main
       node.nodejs = nodejs ?? null
     }
+    if (previous !== undefined) network.#node(2).main = previous
     try {
       await Promise.all(network.nodes.map((_, index) => network.startNode(index)))
       return await use(network)

@@ -10,10 +10,10 @@ const CACHE = join(ROOT, 'node_modules/.cache/hp-p2p/releases')
 
 /** The only release that must run beside this one. The data of all releases is in test/fixtures/releases. */
 export const PREVIOUS_RELEASE = {
-  name: 'release 0.12',
+  name: 'release 0.13',
   wire: 10,
   format: 6,
-  commit: 'de7320a765cabbf63e1319d9aff1ece512042023'
+  commit: '00f4a00e7b752c920cf1af95fb23acb6c98025a4'
 }
 
 export function hasCommit(commit: string): boolean {
@@ -92,11 +92,9 @@ function bundle(dir: string): void {
   // Nor does any test read the types or the contract library, which need a run of the compiler.
   const needless = /^import '\.\/bundle-contract-library.*$|^pruneTypes\([\s\S]*?\)$/gm
   writeFileSync(script, readFileSync(script, 'utf8').replace('Object.keys(inputs)', '[]').replace(needless, ''))
-  // The script of release 0.12 imports one compiled module.
-  if (existsSync(join(dir, 'scripts/state-versions.mjs'))) {
-    const options = { entryPoints: ['src/adapters/options.ts'], outdir: 'dist/adapters', bundle: true }
-    buildSync({ ...options, absWorkingDir: dir, format: 'esm', platform: 'node' })
-  }
+  // The script imports one compiled module.
+  const options = { entryPoints: ['src/adapters/options.ts'], outdir: 'dist/adapters', bundle: true }
+  buildSync({ ...options, absWorkingDir: dir, format: 'esm', platform: 'node' })
   execFileSync(process.execPath, [script], { cwd: dir })
   buildSync({
     absWorkingDir: dir,

@@ -8,7 +8,7 @@ import { describeWait, type Result, SCENES } from './scenes.ts'
 import { Users } from './users.ts'
 
 const USAGE = `usage: npm run bench load -- [options]
-  --builds A,B     this, the number of the previous release, or the folder of a built copy (default: this,0.12)
+  --builds A,B     this, the number of the previous release, or the folder of a built copy (default: this,0.13)
   --requests A,B   the times of a request, in ms (default: 200,20,2)
   --scenes A,B     (default: ${[...SCENES.keys()]})
   --together MS    the builds run side by side if a request takes at least this long (default: 20)
@@ -24,7 +24,7 @@ const CAPACITY_MS = 5000
 const { values } = parseOptions(USAGE, {
   allowPositionals: true,
   options: {
-    builds: { type: 'string', default: 'this,0.12' },
+    builds: { type: 'string', default: 'this,0.13' },
     requests: { type: 'string', default: '200,20,2' },
     scenes: { type: 'string', default: [...SCENES.keys()].join() },
     together: { type: 'string', default: '20' },

@@ -79,7 +79,7 @@ const RULES_OF_HISTORY = {
 /** The range of wire versions whose rules this release follows, and the version that brought each feature. */
 export const WIRE = {
   oldest: 2,
-  newest: 10,
+  newest: 11,
   /** Every peer supports this version. A network below it moves to it at once, and serves its users only then. */
   oldestPeer: 10,
   ...RULES_OF_HISTORY

@@ -15,12 +15,12 @@ export const OLD_RELEASE = 'old-release'
 
 /**
  * Returns the reason for a peer whose release must not run beside this one, and otherwise null. The wire version cannot
- * tell, because releases 0.9 to 0.12 share one.
+ * tell, because releases 0.9 to 0.13 share one.
  */
 export function checkRelease({ agent }: Pick<HelloInfo, 'agent'>): string | null {
-  const release = /^hp-p2p\/(0\.(?:\d|1[01]))\./.exec(agent)?.[1]
+  const release = /^hp-p2p\/(0\.(?:\d|1[0-2]))\./.exec(agent)?.[1]
   if (release === undefined) return null
-  return `your release ${release} is too old for this node: upgrade all nodes to hp-p2p 0.12 first, or stop them all and upgrade them together`
+  return `your release ${release} is too old for this node: upgrade all nodes to hp-p2p 0.13 first, or stop them all and upgrade them together`
 }
 
 /** Tells a peer why its release is no longer accepted. */

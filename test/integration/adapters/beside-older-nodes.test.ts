@@ -30,5 +30,5 @@ it("this release and the previous one read each other's adapter options", NEEDS_
     words: ['app']
   }
   expect(today.parseArguments(today.toArguments(quick))).toEqual(quick)
-  expect(previous.parseArguments(today.toArguments(quick))?.options).toEqual({ maxbody: 8 })
+  expect(previous.parseArguments(today.toArguments(quick))).toEqual(quick)
 })

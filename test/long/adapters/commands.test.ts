@@ -31,16 +31,13 @@ describe('on four validators of two releases, with reads and a kill', TRACED, ()
       const project = await install(name, await makeTempDir())
       await setRequestTimeout(project, 60)
       const previous = buildRelease(PREVIOUS_RELEASE.commit, await makeTempDir())
-      const layout = { project, dir: join(await makeTempDir(), 'net'), nodes: 4, timeout: 60 }
+      const layout = { project, dir: join(await makeTempDir(), 'net'), nodes: 4, timeout: 60, previous }
       await GalleryNetwork.with(layout, async (network) => {
         const ask = async (node: number, route: string, line: string, user: string, password = PASSWORD) => {
           const body = line.replaceAll('@', user).replace(/$/m, ` ${password}`)
           const response = await fetch(`${network.originOf(node)}/v1/${route}`, { method: 'POST', body })
           return `${response.status} ${await response.text()}`
         }
-        await network.killNode(2)
-        Object.assign(network.nodes[2] as object, { main: previous })
-        await network.startNode(2)
         expect(await ask(0, 'request', write, 'ada')).toMatch(/^200/)
         expect(await ask(0, 'read', write, 'eve')).toContain('nothing was saved: send a request')
         await network.settle()
@@ -71,15 +68,12 @@ it('make sees a changed file on four validators of two releases, across a kill a
   })
   const previous = buildRelease(PREVIOUS_RELEASE.commit, await makeTempDir())
   await GalleryNetwork.with(
-    { project, dir: join(await makeTempDir(), 'net'), nodes: 4, timeout: 60 },
+    { project, dir: join(await makeTempDir(), 'net'), nodes: 4, timeout: 60, previous },
     async (network) => {
       const ask = async (node: number, body: string, route = 'request') =>
         (await fetch(`${network.originOf(node)}/v1/${route}`, { method: 'POST', body })).text()
       const publish = (node: number) => ask(node, 'make -s; cp -u price copy; cat page copy')
       const readAll = (body: string) => Promise.all([0, 1, 2, 3].map((node) => ask(node, body, 'read')))
-      await network.killNode(2)
-      Object.assign(network.nodes[2] as object, { main: previous })
-      await network.startNode(2)
       await ask(0, 'echo 100 > price')
       expect(await publish(1)).toBe('built\n100\n100')
       await ask(0, 'echo 200 > price')

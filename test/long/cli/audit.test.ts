@@ -50,11 +50,11 @@ serve(handle)`
   ]
 } as const
 
-async function create(template: keyof typeof PROGRAMS): Promise<Cluster> {
+async function create(template: keyof typeof PROGRAMS, config = {}): Promise<Cluster> {
   const contract = await makeTempDir()
   await succeed('init', contract, '--template', template)
   await writeFile(join(contract, PROGRAMS[template][0]), PROGRAMS[template][1])
-  const cluster = await Cluster.create({ contract })
+  const cluster = await Cluster.create({ contract, config })
   for (const node of cluster.nodes) await stamp(node, 'genuine')
   return cluster
 }
@@ -150,7 +150,7 @@ it('the previous release computes the same record, and no release shows it to us
   ...SLOW,
   ...needs('the git history', hasCommit(commit))
 }, async () => {
-  const cluster = await create('node')
+  const cluster = await create('node', { wireversion: PREVIOUS_RELEASE.wire })
   const previous = buildRelease(commit, join(cluster.dir, 'release'))
   // Neither release has a quorum, so a ledger is kept only if they agree.
   for (const node of cluster.nodes.slice(2)) node.main = previous

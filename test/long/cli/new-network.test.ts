@@ -25,18 +25,23 @@ it('a network that begins with the oldest rules leaves them without an absent va
   const answer = client.requestRaw('signed\n', { timeoutMs: 200_000 }).finally(() => client.close())
   await Promise.all([second.start(), third.start()])
   expect((await answer).text).toContain('signed')
-  expect([await wireAt(first), await (await post()).text()]).toEqual([WIRE.newest, expect.stringContaining('by HTTP')])
+  expect([await wireAt(first), await (await post()).text()]).toEqual([
+    WIRE.oldestPeer,
+    expect.stringContaining('by HTTP')
+  ])
 }, 300_000)
 
 it.for([
-  ['the previous release joins a new network', { wireversion: WIRE.newest, strictanswers: 1 }],
-  ['this release joins a network whose hp.cfg has no wire version', { wireversion: undefined }]
-] as const)('%s, and gets its id', { timeout: 300_000 }, async ([, config], { skip }) => {
+  ['the previous release, before the network has raised its wire version', PREVIOUS_RELEASE.wire],
+  ['this release, if the hp.cfg of the network has no wire version', undefined]
+] as const)('joins and gets the id: %s', { timeout: 300_000 }, async ([, wireversion], { skip }) => {
   const { commit } = PREVIOUS_RELEASE
   skip(!hasCommit(commit), lacking(commit))
-  const cluster = await Cluster.start({ nodes: 1, contract: 'echo.sh', config })
+  const cluster = await Cluster.create({ nodes: 2, contract: 'echo.sh', config: { wireversion } })
   const [founder, dir] = [cluster.node(0).dir, join(cluster.dir, 'joined')]
-  const main = config.wireversion === undefined ? MAIN : buildRelease(commit, join(cluster.dir, 'release'))
+  const main = wireversion === undefined ? MAIN : buildRelease(commit, join(cluster.dir, 'release'))
+  cluster.node(1).main = main
+  await cluster.startAll()
   const run = async (...words: string[]) => (await promisify(execFile)(process.execPath, [main, ...words])).stdout
   await run('join', dir, (await callCli(['invite', founder, '--observer'])).stdout.trim(), '--no-start')
   const { networkId } = await callJson<{ networkId: string }>(['id', founder])

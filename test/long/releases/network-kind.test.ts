@@ -23,7 +23,6 @@ serve(({ text }, ledger) => {
   return text
 })`
 const PATIENCE_MS = 180_000
-/** The last release whose networks were open by default. */
 const { commit } = PREVIOUS_RELEASE
 
 async function restart(node: NodeProcess, main: string): Promise<void> {
@@ -40,7 +39,7 @@ const mayJoin = ({ ports }: NodeProcess) =>
   )
 
 it.for(['open', 'closed'])(
-  'a network of 0.12 that is %s stays so, while it upgrades node by node and rolls back',
+  'a network of the previous release that is %s stays so, while a node upgrades and rolls back, and all upgrade',
   { timeout: 900_000 },
   async (kind, { skip }) => {
     skip(!hasCommit(commit), lacking(commit))
@@ -56,13 +55,13 @@ it.for(['open', 'closed'])(
     const project = join(base, 'project')
     await succeed('init', project, '--template', 'node')
     await writeFile(join(project, 'bin/contract.mjs'), CONTRACT)
-    await runOld('new', join(base, 'a'), '--binary', project, ...(isOpen ? [] : ['--closed']))
+    await runOld('new', join(base, 'a'), '--binary', project, ...(isOpen ? ['--open'] : []))
     const a = await startOld('a')
     await runOld('join', join(base, 'b'), (await runOld('invite', a.dir)).trim(), '--no-start')
     const b = await startOld('b')
     await b.waitFor('its admission', ({ role }) => role === 'validator', PATIENCE_MS)
 
-    // The upgrade step: the new command deploys the list to nodes that have not been restarted yet.
+    // The new command deploys the list to nodes that have not been restarted yet.
     const json = join(project, 'contract.json')
     await writeFile(json, JSON.stringify({ ...JSON.parse(await readFile(json, 'utf8')), publicevents: ['news'] }))
     await succeed('deploy', a.dir, b.dir, project, '--wait', '180')
@@ -70,8 +69,9 @@ it.for(['open', 'closed'])(
     const sent: string[] = []
     for (const [node, main] of [
       [a, MAIN],
+      [a, old],
       [b, MAIN],
-      [a, old]
+      [a, MAIN]
     ] as const) {
       await restart(node, main)
       const body = `step ${sent.length}`
@@ -80,7 +80,7 @@ it.for(['open', 'closed'])(
       sent.push(body)
       expect([await mayJoin(a), await mayJoin(b)]).toEqual([isOpen, isOpen])
       expect((await succeed('status', node.dir)).stdout).toMatch(RegExp(`^network +${kind}: `, 'm'))
-      const topics = isOpen || main === old ? ['invoices', 'news'] : ['news']
+      const topics = isOpen ? ['invoices', 'news'] : ['news']
       await expect
         .poll(async () => (await readEventStream(node.userUrl, 'cursor=0')).map(({ topic, value }) => [topic, value]), {
           timeout: PATIENCE_MS

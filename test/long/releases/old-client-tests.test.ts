@@ -9,27 +9,7 @@ import { checkOut, hasCommit, installPackages, PREVIOUS_RELEASE } from '../../he
 import { type Report, runOldTests } from '../../helpers/old-tests.ts'
 
 /** Patterns for the names of tests that today's library fails on purpose. CHANGELOG.md names these changes. */
-const CHANGED = [
-  // These expect a request to fall back to an unsigned one.
-  'a request goes unsigned if the network signs: false',
-  'also if the request went unsigned',
-  'only without a signature goes unsigned',
-  // Their nodes take no signed requests. Today's requests.test.ts repeats them with `sign: false`.
-  '^a request (that a ledger settles as|ends with a refusal|is not repeated after a lost connection)',
-  '^a user who trusts no single node ',
-  // These give `network` only the first 64 digits of an id.
-  '^(a read at |a subscription at )?(an untrusted|a trusted) node ',
-  "^a network's only founder ",
-  '^a client that knows its network ',
-  '^a ticket (gives a client with another key|is refused if it is cut short)',
-  'with `network`, asks once for a proof',
-  'takes one verified receipt for enough',
-  // A signed request has only its result.
-  '^with answersAsOutput',
-  '^a signed request in a (void|failed) ledger is settled as such',
-  // A key file must be UTF-8.
-  'is read with a byte order mark in utf16le'
-]
+const CHANGED: string[] = []
 
 const LIBRARY = join(PACKAGE_DIR, 'dist/client/node.js')
 const SETTINGS = { include: ['test/{unit,integration}/client/*.test.ts'], server: { deps: { external: [LIBRARY] } } }

@@ -14,9 +14,8 @@ const FILES = ['signed-clients', 'never-back-in-time', 'events', 'files', 'movin
 const SETTINGS = { include: [`test/{process,long}/**/{${FILES}}.test.ts`], testTimeout: 240_000, hookTimeout: 240_000 }
 /**
  * `dev` starts nodes of its own release. The worker needs the client's package, which `buildRelease` does not make.
- * The last test reads at an observer that it has cut off, and such a node refuses reads.
  */
-const LEFT_OUT = ['`dev` shows the events', "the manual's worker", 'no kind of user reads a state older']
+const LEFT_OUT = ['`dev` shows the events', "the manual's worker"]
 
 /** Builds a release, and lets its tests start today's program wherever they start a node. */
 async function prepare(commit: string): Promise<string> {

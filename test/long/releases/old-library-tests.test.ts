@@ -14,23 +14,7 @@ import { installBetterSqlite, NEEDS_CXX } from '../../helpers/sqlite-builds.ts'
 const { name, commit } = PREVIOUS_RELEASE
 
 /** Patterns for the names of tests that today's libraries fail on purpose. CHANGELOG.md names these changes. */
-const CHANGED = [
-  // Editions before 0.6 are gone.
-  'of edition 0.5 may have',
-  'earlier edition the keys of release 0.5',
-  // An edited migration fails, and no longer only warns.
-  'gets a warning while it is edited or missing',
-  'is recorded in a state of an older library',
-  'has the same checksum in every library',
-  'covers the whole body of a function',
-  // The results of `collect` are recorded in an event, which this test takes for an answer.
-  'tells the node whose values were accepted',
-  // A job waits longer after a timeout on the party line.
-  'tries a refused job again within seconds',
-  'serves requests while many jobs would time out',
-  'leaves ledgers without a wait between the jobs',
-  'number through a refused call'
-]
+const CHANGED: string[] = []
 
 process.env.PATH = pathToPython()
 
@@ -70,8 +54,8 @@ function readDemands(commit: string): { file: string; demand: string }[] {
   })
 }
 
-/** The first tests the behaviour of releases before that one. The second waits for warnings about edited migrations. */
-const CHANGED_FILES = ['test/libraries/editions.test.ts', 'test/libraries/migration-order.test.ts']
+/** It compares with the release before that one, from the git history. */
+const CHANGED_FILES = ['test/libraries/editions.test.ts']
 
 /** A file that is unchanged in today's tests runs only there. */
 function chooseFiles(): string[] {

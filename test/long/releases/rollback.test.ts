@@ -6,15 +6,17 @@ import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
 import { EMPTY_OUTPUTS_ROOT, EMPTY_USERS_HASH, ledgerHashOf } from '../../../src/base/codec/index.ts'
 import { Signer } from '../../../src/base/crypto/index.ts'
+import { WIRE } from '../../../src/base/model/wire.ts'
 import { HotPocketClient } from '../../../src/client/node.ts'
 import { contractPaths, loadConfig } from '../../../src/config/index.ts'
 import { forgetVotes, withStoppedLedgers } from '../../../src/engine/replication/stopped.ts'
 import { adminRequest } from '../../../src/operator/admin-api/index.ts'
 import type { ClosedLedger } from '../../../src/storage/ledger/index.ts'
 import { RECENT_LEDGERS } from '../../../src/storage/ledger/store.ts'
+import { buildOtherVersion } from '../../chaos/other-version.ts'
 import { onCleanup } from '../../helpers/cleanup.ts'
 import { makeTempDir } from '../../helpers/cluster.ts'
-import { MAIN, NodeProcess } from '../../helpers/node-process.ts'
+import { NodeProcess } from '../../helpers/node-process.ts'
 import { buildRelease, PREVIOUS_RELEASE } from '../../helpers/old-release.ts'
 import { findFreePort, HOST } from '../../helpers/ports.ts'
 import { listSetAside } from '../../helpers/set-aside.ts'
@@ -46,6 +48,10 @@ const commandOf =
     (await promisify(execFile)(process.execPath, [main, ...words])).stdout
 
 const PREVIOUS = buildRelease(PREVIOUS_RELEASE.commit, join(await makeTempDir(), 'release'))
+/** A network can roll back only until it raises its wire version, which this build alone would do at once. */
+const MAIN = buildOtherVersion(join(await makeTempDir(), 'held'), {
+  changes: [{ file: 'base/model/wire.js', from: `newest: ${WIRE.newest},`, to: `newest: ${PREVIOUS_RELEASE.wire},` }]
+})
 const [today, previous] = [commandOf(MAIN), commandOf(PREVIOUS)]
 
 async function makeProject(): Promise<string> {

@@ -119,7 +119,7 @@ describe('a folder for hpdevkit', () => {
     async (override, minRoundtimeMs, roundtimeMs) => {
       const { at } = await project({ [OVERRIDE]: JSON.stringify(override) })
       expect(await callCli(['new', at('node'), '--hotpocket', at('dist')])).toMatchObject({ code: 0 })
-      expect((await loadConfig(at('node'))).consensus).toMatchObject({ minRoundtimeMs, roundtimeMs, wireVersion: 10 })
+      expect((await loadConfig(at('node'))).consensus).toMatchObject({ minRoundtimeMs, roundtimeMs, wireVersion: 11 })
     }
   )
 

@@ -18,8 +18,8 @@ it('both sides of a refusal know who refused, and over what', { timeout: 60_000 
 
 it.each([
   ['0.9.0', false],
-  ['0.11.2', false],
-  ['0.12.0', true],
+  ['0.12.2', false],
+  ['0.13.0', true],
   ['0.100.0', true],
   ['1.1.0', true]
 ])('a peer of release %s is accepted: %s', { timeout: 60_000 }, async (version, isAccepted) => {
@@ -33,7 +33,7 @@ it.each([
     return isAccepted ? connected : refusal?.code === 'old-release'
   })
   const { lastError } = host.network.peer(guest.keyPair.publicKey)
-  if (!isAccepted) expect(lastError).toMatch(/too old .* 0\.12 first, or stop them all/)
+  if (!isAccepted) expect(lastError).toMatch(/too old .* 0\.13 first, or stop them all/)
 })
 
 it('an expelled guest knows from the goodbye that it is shut out', { timeout: 60_000 }, async () => {
