@@ -4,13 +4,11 @@ import { transformSync } from 'esbuild'
 import { describe, expect, it } from 'vitest'
 import { makeTempDir } from '../helpers/cluster.ts'
 import { ContractDriver, installLibrarySuite, LIBRARIES } from '../helpers/library-suite.ts'
-import { needs } from '../helpers/needs.ts'
 import { needsLanguage } from '../helpers/projects.ts'
 import { waitUntil } from '../helpers/wait.ts'
 
 const programs = await installLibrarySuite()
 const FAILED = '! the contract failed on this request'
-const HAS_SQLITE = { node: Number.parseInt(process.versions.node, 10) >= 24, python: true, go: false }
 
 for (const { language, interpreter, program } of LIBRARIES) {
   for (const isResident of [false, true]) {
@@ -166,7 +164,7 @@ for (const { language, interpreter, program } of LIBRARIES) {
       }
 
       if (language === 'go') return
-      describe('ledger.db', needs('node:sqlite', HAS_SQLITE[language]), () => {
+      describe('ledger.db', () => {
         it('keeps what requests did, undoes a failed one, and has the agreed time', async () => {
           const { dir, contract } = await startEmpty('table')
           const select = ['sql', 'select * from t']

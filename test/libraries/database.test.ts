@@ -4,14 +4,13 @@ import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { BLOCK_BYTES, hashState } from '../../src/storage/state/index.ts'
 import { ContractDriver, installLibrarySuite, LIBRARIES } from '../helpers/library-suite.ts'
-import { NEEDS_LINUX, NEEDS_PYTHON, needs } from '../helpers/needs.ts'
+import { NEEDS_LINUX, NEEDS_PYTHON } from '../helpers/needs.ts'
 import { needsLanguage } from '../helpers/projects.ts'
 import { makeExecution, makeRunner } from '../unit/contract/helpers.ts'
 import { DISK_DIR, Sandbox } from '../unit/storage/state/helpers.ts'
 
 const programs = await installLibrarySuite()
 const FAILED = '! the contract failed on this request'
-const HAS_SQLITE = Number.parseInt(process.versions.node, 10) >= 24
 
 const sql = (...statements: string[]) => statements.map((statement) => ['sql', statement])
 const addRows = (count: number) =>
@@ -19,8 +18,7 @@ const addRows = (count: number) =>
 const LARGE = sql('create table big(id integer primary key, note)', addRows(3000))
 
 for (const { language, interpreter, program } of LIBRARIES.filter(({ language }) => language !== 'go')) {
-  const wanted = language === 'node' ? needs('node:sqlite', HAS_SQLITE) : needsLanguage(language)
-  describe(`ledger.db of the library for ${language}`, wanted, () => {
+  describe(`ledger.db of the library for ${language}`, needsLanguage(language), () => {
     const argv = [...interpreter, join(programs, program)]
     function makeBox() {
       const box = new Sandbox(DISK_DIR)

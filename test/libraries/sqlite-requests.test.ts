@@ -205,6 +205,7 @@ for (const { name, language, wanted, install } of SQLITE_BUILDS.filter(({ name }
         const exact = `5, -0.5, 2 ** 53 - 1, 2n ** 53n, 2n ** 53n + 1n, -(2n ** 63n), 1e300, Infinity, '\\ufeffä😀', null`
         const store = (value: string) => `db.prepare('insert into t values (?)').run(${value})`
         const refused = ['NaN', "'\\ud800'", '2n ** 63n', 'new Date(0)', 'new ArrayBuffer(1)', 'new Map()', '[NaN]']
+        refused.push('Temporal.Instant.fromEpochMilliseconds(0)')
         refused.push('true', '[false]', ...(name === 'node:sqlite' ? ['undefined', '[undefined]'] : []))
         const answers = await start(TABLE).run(
           `const values = [${exact}]
@@ -215,7 +216,7 @@ for (const { name, language, wanted, install } of SQLITE_BUILDS.filter(({ name }
           `const { lastInsertRowid, changes } = db.prepare('insert into t(rowid) values (?)').run(2n ** 60n + 1n)
            return [String(lastInsertRowid), typeof changes, typeof db.prepare('select 5 as a').get().a]`,
           `return db.prepare('select typeof(:a) as a').get({ a: new TextEncoder().encode('') }).a`,
-          `try { return db.prepare('select ? as a').get('a\\0b').a === 'a\\0b' } catch (error) { return /U\\+0000/.test(error) }`,
+          `return db.prepare('select ? as a').get('a\\0b').a === 'a\\0b'`,
           ...refused.map(store)
         )
         const whole = [[true, true], ['1152921504606846977', 'number', 'number'], 'blob', true]
@@ -231,6 +232,28 @@ for (const { name, language, wanted, install } of SQLITE_BUILDS.filter(({ name }
         )
         expect(answers).toEqual([[1, 2, '?'], [1, 2, '?'], ...Array(7).fill(FAILED), 4, FAILED])
       })
+
+      it('closes a statement, also by `using`, and leaves others with the same SQL open', async () => {
+        const answers = await start(TABLE, add(1), add(2)).run(
+          `{ using first = db.prepare('${ALL}'); first.get() }
+           db.prepare('${ALL}').close()
+           return column(db, '${ALL}')`,
+          `const closed = db.prepare('${ALL}'); closed.close(); closed[Symbol.dispose]()
+           try { closed.get() } catch (error) { return error.message }`,
+          `db.prepare('${ALL}').stat('run')`,
+          `{ using half = db.prepare('${ALL}'); half.iterate().next() }
+           db.exec('drop table t')`
+        )
+        expect(answers).toEqual([[1, 2], 'statement has been finalized', FAILED, null])
+      })
+
+      if (name === 'node:sqlite')
+        it('has every member of a database and a statement of the driver', async () => {
+          const missing = `const namesOf = (object) => [object, Object.getPrototypeOf(object)].flatMap(Object.getOwnPropertyNames)
+            const lacks = (ours, theirs) => namesOf(theirs).filter((name) => !namesOf(ours).includes(name))
+            return [lacks(db, plain(db)), lacks(db.prepare('select 1'), plain(db).prepare('select 1')), db.limits.attach]`
+          expect(await start().run(missing)).toEqual([[[], [], 10]])
+        })
 
       it("has the driver's own calls, and serves later ledgers through what the program keeps", async () => {
         const contract = start(TABLE)

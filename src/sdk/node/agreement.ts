@@ -184,9 +184,7 @@ export abstract class Agreement<Choice extends number | string, Result> {
   }
 
   #votesOf(kind: string, round: number): Map<string, OrNone<Choice> | undefined> {
-    const votes = this.#votes.get(`${kind} ${round}`) ?? new Map()
-    this.#votes.set(`${kind} ${round}`, votes)
-    return votes
+    return this.#votes.getOrInsertComputed(`${kind} ${round}`, () => new Map())
   }
 
   /** The choice for which at least `least` validators have voted. */

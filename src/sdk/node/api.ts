@@ -248,6 +248,9 @@ export interface Statement<Row> {
   get(...values: unknown[]): Row | undefined
   /** Returns all rows. */
   all(...values: unknown[]): Row[]
+  /** Ends the statement, as `using` does. A statement needs no closing. */
+  close(): void
+  [Symbol.dispose](): void
 }
 
 /**

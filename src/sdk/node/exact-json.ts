@@ -166,7 +166,7 @@ function toObject(keysAndValues: unknown[]): Fields {
 }
 
 /**
- * What JSON.parse may get wrong: the digits of a long integer, and a key with an escape. Node.js 24 and 26 can take
+ * What JSON.parse may get wrong: the digits of a long integer, and a key with an escape. Some versions of V8 can take
  * such a key for another that the process has parsed before, even another user's (nodejs/node#63785).
  */
 const NEEDS_CARE = /\d{16}|\\.[^"\\]*"\s*:/

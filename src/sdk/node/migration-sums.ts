@@ -78,9 +78,7 @@ class ListedStep {
   #earlierSums: string[] | undefined
 
   static of(step: Steps[number]): ListedStep {
-    const listed = ListedStep.#known.get(step) ?? new ListedStep(step)
-    ListedStep.#known.set(step, listed)
-    return listed
+    return ListedStep.#known.getOrInsertComputed(step, () => new ListedStep(step))
   }
 
   constructor(step: Steps[number]) {

@@ -323,11 +323,9 @@ export class Party implements PartyLine {
       const startMs = this.#clock.now()
       const leftMs = Math.min(endMs - startMs, limits.partyWaitMs - this.#used.waitMs)
       if (message !== undefined || !(leftMs > 0)) return message
-      let cancel = (): void => {}
-      const woken = new Promise<void>((wake) => {
-        cancel = this.#clock.after(leftMs, wake)
-        this.#wakers.add(wake)
-      })
+      const { promise: woken, resolve: wake } = Promise.withResolvers<void>()
+      const cancel = this.#clock.after(leftMs, wake)
+      this.#wakers.add(wake)
       // A request must not be blamed for a validator that is slow or silent.
       await marks.uncounted(woken)
       cancel()

@@ -1,7 +1,6 @@
 import { Readable } from 'node:stream'
 import { expect, it } from 'vitest'
 import type { FrameKind } from '../../../src/base/codec/frames.ts'
-import { orElse } from '../../../src/base/util/thrown.ts'
 import { readLines } from '../../../src/cli/terminal/lines.ts'
 import { answerOf } from '../../../src/cli/user/session.ts'
 import { formatEvent } from '../../../src/cli/user/subscribe.ts'
@@ -87,11 +86,9 @@ it('the state refuses undefined where it would come back as null', () => {
 })
 
 it('the state takes a value as deep as an answer may be, also in a process that has not warmed up', () => {
-  let value: object = {}
+  let value: object = { a: 1 }
   for (let depth = 0; depth < 20_000; depth++) value = { a: value }
-  // Before Node.js 25, JSON.stringify itself recurses.
-  const answer = orElse(() => toJson(value), null)
-  expect(orElse(() => toStored(value), null)).toBe(answer)
+  expect(toStored(value)).toBe(toJson(value))
 })
 
 it('gives a contract the very integer of a message, also where a number only prints alike', () => {
@@ -108,7 +105,7 @@ it('gives a contract the very integer of a message, also where a number only pri
   ])
 })
 
-// JSON.parse of Node.js 24 fails this.
+// JSON.parse fails this in some versions of V8.
 it('keeps a key with an escape apart from one that was parsed before', () => {
   for (const parse of [parseExact, parseStored]) {
     expect(Object.keys(parse(String.raw`{"a":1,"x\\":2}`) as object)).toEqual(['a', 'x\\'])

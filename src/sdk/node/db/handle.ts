@@ -205,6 +205,12 @@ export class Handle implements Database {
     })
   }
 
+  /** The limits of `node:sqlite` are frozen, because they would also apply to the library's own statements. */
+  get limits(): object | undefined {
+    const { limits } = this.#enter().link.connection
+    return limits && Object.freeze({ ...limits })
+  }
+
   createSession(...values: unknown[]): unknown {
     const { link } = this.#enter()
     link.isDirty = true

@@ -37,8 +37,6 @@ export class Link {
   readonly use: Use
   /** True if each request is committed separately, because it could otherwise roll back the earlier ones. */
   readonly commitsEach: boolean
-  /** True if the driver reads text only up to a zero, as that of Node.js 22 does. */
-  readonly cutsText: boolean
   /** True for `node:sqlite`, and false for better-sqlite3. */
   readonly isBuiltin: boolean
   /** True if the schema lets the connection serve several ledgers or reads. */
@@ -63,15 +61,14 @@ export class Link {
     this.connection = connection
     this.use = use
     this.isBuiltin = connection.unsafeMode === undefined
-    connection.function('current_date', () => this.#now.date)
-    connection.function('current_time', () => this.#now.time)
-    connection.function('current_timestamp', () => `${this.#now.date} ${this.#now.time}`)
-    connection.function(EARLIER_CHANGES, () => BigInt(this.#earlierChanges))
-    connection.function(SQL_FOLD, foldBytes)
+    connection.function('current_date', {}, () => this.#now.date)
+    connection.function('current_time', {}, () => this.#now.time)
+    connection.function('current_timestamp', {}, () => `${this.#now.date} ${this.#now.time}`)
+    connection.function(EARLIER_CHANGES, {}, () => BigInt(this.#earlierChanges))
+    connection.function(SQL_FOLD, {}, foldBytes)
     // The last pragma opens the temporary database, which an earlier read might have done.
     if (use === 'read') connection.exec('PRAGMA temp_store = MEMORY; PRAGMA query_only = ON; PRAGMA temp.user_version')
     else connection.exec(`PRAGMA foreign_keys = ${use === 'ledger' ? 'ON' : 'OFF'}`)
-    this.cutsText = this.ask('SELECT char(0)') === ''
     this.commitsEach = use === 'ledger' && this.ask(FIND_RISK) !== undefined
     const hasMemory = use === 'migration' || (use === 'ledger' && this.ask(FIND_MEMORY) !== undefined)
     this.isPlain = !hasMemory && this.ask(FIND_LOOK_BACK) === undefined
@@ -136,15 +133,7 @@ export class Link {
   }
 
   get inTransaction(): boolean {
-    const known = this.connection.inTransaction ?? this.connection.isTransaction
-    if (known !== undefined) return known
-    // Node.js 22.15 has neither property.
-    try {
-      this.connection.exec('BEGIN; ROLLBACK')
-      return false
-    } catch {
-      return true
-    }
+    return (this.connection.inTransaction ?? this.connection.isTransaction) === true
   }
 
   get schemaVersion(): string {
@@ -153,7 +142,7 @@ export class Link {
 
   /**
    * Compiles a statement that reads integers as bigints. One that returns no rows needs this too: `run` also reads the
-   * connection's last rowid, and Node.js 26 throws, after the statement has run, if a number cannot hold that.
+   * connection's last rowid, and `node:sqlite` throws, after the statement has run, if a number cannot hold that.
    */
   prepare(sql: string, ...options: unknown[]): DriverStatement {
     const statement = this.connection.prepare(sql, ...options)
@@ -192,10 +181,6 @@ export class Link {
   }
 
   #compiled(sql: string): DriverStatement {
-    const known = this.#statements.get(sql)
-    if (known !== undefined) return known
-    const statement = this.prepare(sql)
-    this.#statements.set(sql, statement)
-    return statement
+    return this.#statements.getOrInsertComputed(sql, () => this.prepare(sql))
   }
 }

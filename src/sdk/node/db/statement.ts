@@ -40,6 +40,9 @@ export class HandleStatement<Row> implements Statement<Row> {
   #compiled: DriverStatement | undefined
   /** The parameters of its last run on the shared statement. */
   #lastValues: unknown[] | undefined
+  /** Ends the last call of `iterate`. The drivers let a statement have only one at a time. */
+  #endIteration: (() => unknown) | undefined
+  #isClosed = false
 
   constructor(owner: Owner, sql: string, options: unknown[], keepsBigInts: boolean) {
     if (typeof sql !== 'string') throw new TypeError('the SQL must be a string')
@@ -50,6 +53,15 @@ export class HandleStatement<Row> implements Statement<Row> {
     this.#options = options
     this.#keepsBigInts = Object(options[0]).readBigInts ?? keepsBigInts
     this.#sharedOrOwn(owner.enter())
+  }
+
+  #checkOpen(): void {
+    if (this.#isClosed) throw new Error('statement has been finalized')
+  }
+
+  #enter(): DbSession {
+    this.#checkOpen()
+    return this.#owner.enter()
   }
 
   #sharedOrOwn(session: DbSession): DriverStatement {
@@ -74,11 +86,11 @@ export class HandleStatement<Row> implements Statement<Row> {
   }
 
   get #current(): DriverStatement {
-    return this.#compile(this.#owner.enter())
+    return this.#compile(this.#enter())
   }
 
   #call(method: 'run' | 'get' | 'all' | 'iterate', values: unknown[]): unknown {
-    const flat = toParameters(this.source, values, this.#owner.enter().link)
+    const flat = toParameters(this.source, values, this.#enter().link)
     if (isOrdinary(this.#plan)) {
       return this.#owner.guard(this.#plan, (session) => {
         const statement = method === 'iterate' ? this.#compile(session) : this.#sharedOrOwn(session)
@@ -112,13 +124,14 @@ export class HandleStatement<Row> implements Statement<Row> {
   }
 
   iterate(...values: unknown[]): IterableIterator<Row> {
-    const session = this.#owner.enter()
+    const session = this.#enter()
     const rows = this.#call('iterate', values) as Iterator<unknown>
     const close = (): IteratorResult<Row> => {
       if (session.cleanups.delete(close)) rows.return?.()
       return { done: true, value: undefined }
     }
     const next = (): IteratorResult<Row> => {
+      this.#checkOpen()
       if (!session.cleanups.has(close)) return close()
       try {
         // A write runs only now, and the transaction may have changed since the call.
@@ -130,8 +143,26 @@ export class HandleStatement<Row> implements Statement<Row> {
       }
     }
     session.cleanups.add(close)
-    return Object.assign(Object.create(ITERATOR), { next, return: close })
+    this.#endIteration = close
+    return Object.assign(Object.create(Iterator.prototype), { next, return: close })
   }
+
+  /** The driver's statement stays open, because other requests may share it. */
+  close(): void {
+    this.#checkOpen()
+    this[Symbol.dispose]()
+  }
+
+  [Symbol.dispose](): void {
+    this.#endIteration?.()
+    this.#isClosed = true
+  }
+
+  stat(): never {
+    throw new Error("ledger.db has no counters of statements, because they tell how long this node's program has run")
+  }
+
+  resetStats(): void {}
 
   #setUp(method: string, values: unknown[]): this {
     callDriver(this.#current, method, values)
@@ -142,14 +173,14 @@ export class HandleStatement<Row> implements Statement<Row> {
   }
 
   columns(): unknown {
-    return callDriver(this.#sharedOrOwn(this.#owner.enter()), 'columns', [])
+    return callDriver(this.#sharedOrOwn(this.#enter()), 'columns', [])
   }
 
   /** True if the statement returns rows. */
   get reader(): boolean {
     return (
       this.#ordinary !== NOTHING &&
-      (this.#sharedOrOwn(this.#owner.enter()).reader ?? (this.columns() as unknown[]).length > 0)
+      (this.#sharedOrOwn(this.#enter()).reader ?? (this.columns() as unknown[]).length > 0)
     )
   }
 
@@ -204,7 +235,7 @@ export class HandleStatement<Row> implements Statement<Row> {
   }
 
   bind(...values: unknown[]): this {
-    return this.#setUp('bind', toParameters(this.source, values, this.#owner.enter().link))
+    return this.#setUp('bind', toParameters(this.source, values, this.#enter().link))
   }
 
   setAllowBareNamedParameters(isOn: boolean): void {
@@ -215,6 +246,3 @@ export class HandleStatement<Row> implements Statement<Row> {
     this.#setUp('setAllowUnknownNamedParameters', [isOn])
   }
 }
-
-/** The prototype of all iterators, which has helpers such as `toArray` from Node.js 22 on. */
-const ITERATOR: object = Object.getPrototypeOf(Object.getPrototypeOf([].values()))

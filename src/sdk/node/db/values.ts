@@ -6,34 +6,25 @@ import { tokensOf } from './sql-text.ts'
 
 const SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER)
 const SAFE_MIN = -SAFE_MAX
-const LONE_SURROGATE = /\p{Surrogate}/u
 
 /** What this file needs to know of a connection. */
 interface Link {
-  readonly cutsText: boolean
   readonly isBuiltin: boolean
 }
 
 export type Callback = (...values: unknown[]) => unknown
 
-/** Node.js 22 binds empty bytes as NULL if they have no memory behind them. */
-const NO_BYTES = Buffer.alloc(1).subarray(1)
-
 export function checkSurrogates(text: string): void {
-  if (LONE_SURROGATE.test(text)) throw new RangeError('SQLite cannot hold text with half of a surrogate pair')
+  if (!text.isWellFormed()) throw new RangeError('SQLite cannot hold text with half of a surrogate pair')
 }
 
 function toValue(value: unknown, link: Link): unknown {
   if (Number.isNaN(value)) throw new RangeError('SQLite cannot hold NaN')
-  // Node.js 26 would store these as NULL, 0 or 1, and so disagree with Node.js 24.
+  // `node:sqlite` would store these as NULL, 0 or 1.
   if (link.isBuiltin && (value === undefined || typeof value === 'boolean')) {
     throw new TypeError(`SQLite cannot hold ${value}: give null, or a number`)
   }
-  if (typeof value !== 'string') return ArrayBuffer.isView(value) && value.byteLength === 0 ? NO_BYTES : value
-  checkSurrogates(value)
-  if (value.includes('\0') && link.cutsText) {
-    throw new RangeError('this Node.js cuts text of SQLite at the character U+0000: store bytes, or use Node.js 24')
-  }
+  if (typeof value === 'string') checkSurrogates(value)
   return value
 }
 
@@ -97,7 +88,7 @@ export function exactStep(step: Callback, keepsBigInts: boolean): Callback {
   return Object.defineProperty(wrapped, 'length', { value: step.length })
 }
 
-/** Calls a method that only one of the drivers, or only some of its versions, may have. */
+/** Calls a method that only one of the drivers has. */
 export function callDriver(target: object, method: string, values: unknown[]): unknown {
   const call = (target as Record<string, Callback | undefined>)[method]
   if (call === undefined) throw new TypeError(`this driver of SQLite has no method ${method}`)

@@ -49,7 +49,7 @@ type Audience = (typeof AUDIENCES)[number]
 const signalOn = (topic: string): string => formatEvent(topic, { reread: true })
 
 function addKeys(sets: Map<string, Set<string>>, name: string, keys: Iterable<string>): void {
-  for (const key of keys) sets.set(name, (sets.get(name) ?? new Set<string>()).add(key))
+  for (const key of keys) sets.getOrInsertComputed(name, () => new Set()).add(key)
 }
 
 export class Announcements {
