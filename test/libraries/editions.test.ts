@@ -71,7 +71,7 @@ func main() {
 
 it('a compiled Go program states its edition, and reads a state of edition 0.3', needsLanguage('go'), async () => {
   const dir = writeTree(await makeTempDir(), {
-    'go.mod': 'module contract\ngo 1.19\n',
+    'go.mod': 'module contract\ngo 1.27\n',
     'hp/hp.go': readOwn('hp.go'),
     'main.go': READER,
     'state/kv.tree/root': STORE_OF_0_3

@@ -56,7 +56,7 @@ for (const library of LIBRARIES) {
         integers: 'true',
         bytes: language === 'python' ? FAILED : 'true',
         keys: language === 'python' ? FAILED : 'true',
-        ...(language === 'go' && { mixed: FAILED, embedded: FAILED, latin: '! a text is not UTF-8' }),
+        ...(language === 'go' && { methods: 'true', mixed: FAILED, embedded: FAILED, latin: '! a text is not UTF-8' }),
         hidden: FAILED,
         huge: FAILED,
         broken: language === 'go' ? '! a text is not UTF-8' : FAILED

@@ -199,7 +199,7 @@ func (m *marks) jobLimit() (least int64) {
 }
 
 // nextJob tells the node how long after this ledger's time the next job is due.
-func (m *marks) nextJob(seconds int64) { m.tell(markNextJob, lesser(seconds, 1<<32-1)) }
+func (m *marks) nextJob(seconds int64) { m.tell(markNextJob, min(seconds, 1<<32-1)) }
 
 // tell writes a mark that belongs to no request.
 func (m *marks) tell(kind byte, value int64) {

@@ -1,4 +1,4 @@
-// Package hp is the hp-p2p contract library for Go 1.19 or later. This file has no dependencies and may be copied (MIT
+// Package hp is the hp-p2p contract library for Go 1.27 or later. This file has no dependencies and may be copied (MIT
 // licence).
 //
 //	hp.Serve(func(request *hp.Request, ledger *hp.Ledger) (any, error) { return request.Text, nil })
@@ -52,13 +52,6 @@ func check(err error) {
 	if err != nil {
 		panic(err)
 	}
-}
-
-func lesser[T ~int | ~int64](a, b T) T {
-	if a < b {
-		return a
-	}
-	return b
 }
 
 func must[T any](value T, err error) T {

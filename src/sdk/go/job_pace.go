@@ -73,8 +73,8 @@ func (p *jobPace) estimateOf(kind string) jobEstimate {
 			lowest = given
 		}
 		// One tick alone must not make the time 0.
-		errorMs := later(lesser(lowest.errorMs, given.errorMs), lesser(1, lowest.errorMs+given.errorMs))
-		lowest = jobEstimate{lesser(lowest.share, given.share), errorMs}
+		errorMs := max(min(lowest.errorMs, given.errorMs), min(1, lowest.errorMs+given.errorMs))
+		lowest = jobEstimate{min(lowest.share, given.share), errorMs}
 	}
 	p.estimates[kind] = lowest
 	return lowest
@@ -85,7 +85,7 @@ func (j *jobs) countFault(job scheduled, isStop bool, p *jobPace) {
 	var known [3]int64
 	j.store().Get("faults/"+job.kind(), &known)
 	since, stops, failures := known[0], known[1], known[2]
-	if j.now >= since+later(minute, 2*p.budgetMs/1000) {
+	if j.now >= since+max(minute, 2*p.budgetMs/1000) {
 		since, stops, failures = j.now, 0, 0
 	}
 	if isStop {
@@ -95,7 +95,7 @@ func (j *jobs) countFault(job scheduled, isStop bool, p *jobPace) {
 	}
 	isRepeated := isStop && job.status > statusError
 	if stops*p.budgetMs+2*failures*p.estimateOf(job.kind()).errorMs >= 2*p.budgetMs && !isRepeated {
-		since, stops, failures = j.now+minute, lesser(stops, 1), 0
+		since, stops, failures = j.now+minute, min(stops, 1), 0
 		j.store().Set("paused/"+job.kind(), since)
 	}
 	j.store().Set("faults/"+job.kind(), [3]int64{since, stops, failures})

@@ -106,9 +106,9 @@ func (l *Ledger) Schedule(name string, at time.Time, every time.Duration) {
 func (j *jobs) placeOf(name string, at int64) (due int64, status int) {
 	switch running := j.running; {
 	case running == nil:
-		return later(at, j.now), statusWaiting
+		return max(at, j.now), statusWaiting
 	case at > running.due || (name == running.name && at >= running.time+minute):
-		return later(at, running.due), statusWaiting
+		return max(at, running.due), statusWaiting
 	case name != running.name && running.status != statusFollowUp:
 		return running.due, statusFollowUp
 	}
@@ -123,13 +123,6 @@ func (l *Ledger) Unschedule(name string) {
 
 func isJobName(name string) bool             { return len(name) <= 200 && topicPattern.MatchString(name) }
 func dueKeyOf(due int64, name string) string { return fmt.Sprintf("due/%012d/%s", due, name) }
-
-func later(a, b int64) int64 {
-	if a > b {
-		return a
-	}
-	return b
-}
 
 func (j *jobs) store() *State {
 	if j.opened == nil {
@@ -210,7 +203,7 @@ func (j *jobs) runDue(l *Ledger, sender int, ticks string, hasRequests, hasOnLed
 	// program that has it risks one execution that takes too long. What a ledger has left over goes by the estimates.
 	together := most
 	if !hasOnLedger {
-		together = int(lesser(int64(most), safeMs/pace.budgetMs))
+		together = int(min(int64(most), safeMs/pace.budgetMs))
 	}
 	// A limit from the nodes says that the jobs have been tried together, and have spoilt that execution.
 	isFirstTry := !hadBacklog && l.Party.marks.jobLimit() == 0
@@ -318,7 +311,7 @@ func (j *jobs) run(l *Ledger, job scheduled, pace *jobPace) {
 		if next := job.time + job.every; job.every == 0 {
 			j.remove(job.name)
 		} else {
-			j.put(scheduled{job.name, next, job.every, later(next, job.due), statusWaiting})
+			j.put(scheduled{job.name, next, job.every, max(next, job.due), statusWaiting})
 		}
 		_, id, _ := strings.Cut(job.name, "/")
 		check(j.functionOf(job.name)(Job{id, time.Unix(job.time, 0).UTC()}, l))
@@ -360,9 +353,9 @@ func (j *jobs) finish(l *Ledger) {
 	}
 	if isFound && j.isDone {
 		// An OnLedger that always schedules a job for now must not ask for ledgers without a pause.
-		l.Party.marks.nextJob(later(1, job.due-j.now))
+		l.Party.marks.nextJob(max(1, job.due-j.now))
 	} else if isFound {
-		l.Party.marks.nextJob(later(0, job.due-j.now))
+		l.Party.marks.nextJob(max(0, job.due-j.now))
 	}
 	if j.opened == nil {
 		return

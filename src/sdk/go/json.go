@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"encoding"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"reflect"
@@ -23,8 +24,7 @@ func toJSON(value any) []byte {
 	check(encoder.Encode(value))
 	data := bytes.TrimSuffix(text.Bytes(), []byte("\n"))
 	// The walk doubles the cost, so it runs only if the text shows that something may have been lost.
-	// Go 1.27 writes the replacement character itself, and earlier versions its escape.
-	if containsAny(data, "\ufffd", `\ufffd`, "{}") || inspectJSON(data).repeatsName {
+	if containsAny(data, "\ufffd", "{}") || inspectJSON(data).repeatsName {
 		refuseLossy(reflect.ValueOf(value))
 	}
 	if !utf8.Valid(data) {
@@ -47,7 +47,7 @@ func refuseLossy(value reflect.Value) {
 		subject = value.Addr()
 	}
 	switch subject.Interface().(type) {
-	case json.Marshaler, encoding.TextMarshaler, []byte:
+	case jsonv2.MarshalerTo, json.Marshaler, encoding.TextAppender, encoding.TextMarshaler, []byte:
 		return
 	}
 	switch value.Kind() {
@@ -58,7 +58,7 @@ func refuseLossy(value reflect.Value) {
 	case reflect.Pointer, reflect.Interface:
 		refuseLossy(value.Elem())
 	case reflect.Slice, reflect.Array:
-		for index := 0; index < value.Len(); index++ {
+		for index := range value.Len() {
 			refuseLossy(value.Index(index))
 		}
 	case reflect.Map:
@@ -80,7 +80,7 @@ func refuseLossy(value reflect.Value) {
 
 // refuseLossyFields returns false if all fields are unexported, which is no fault in an embedded struct, such as a mutex.
 func refuseLossyFields(value reflect.Value) (isShown bool) {
-	for index := 0; index < value.NumField(); index++ {
+	for index := range value.NumField() {
 		field := value.Type().Field(index)
 		isShown = isShown || field.IsExported() || field.Anonymous
 		if field.Tag.Get("json") == "-" {
@@ -219,7 +219,7 @@ func restoreFloats(value reflect.Value, above map[uintptr]bool) {
 			value.Set(reflect.ValueOf(must(number.Float64())))
 		}
 	case reflect.Slice, reflect.Array:
-		for index := 0; index < value.Len(); index++ {
+		for index := range value.Len() {
 			restoreFloats(value.Index(index), above)
 		}
 	case reflect.Map:
@@ -230,7 +230,7 @@ func restoreFloats(value reflect.Value, above map[uintptr]bool) {
 			value.SetMapIndex(entry.Key(), member)
 		}
 	case reflect.Struct:
-		for index := 0; index < value.NumField(); index++ {
+		for index := range value.NumField() {
 			field, member := value.Type().Field(index), value.Field(index)
 			if field.IsExported() || (field.Anonymous && reflect.Indirect(member).Kind() == reflect.Struct) {
 				restoreFloats(member, above)

@@ -100,7 +100,7 @@ func (l *Ledger) EmitTo(users []string, topic string, value any) {
 	var lines strings.Builder
 	count := 0
 	for keys := sortedKeys(readers); len(keys) > 0 && lines.Len() <= MaxAllEventBytes; count++ {
-		perLine = lesser(perLine, len(keys))
+		perLine = min(perLine, len(keys))
 		lines.WriteString("~" + strings.Join(keys[:perLine], ",") + " " + event)
 		keys = keys[perLine:]
 	}

@@ -12,6 +12,7 @@ import (
 	"path"
 	"reflect"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -44,15 +45,6 @@ func writeLines(file string, lines []string) {
 	check(os.WriteFile(file, []byte(strings.Join(lines, "\n")+"\n"), 0o644))
 }
 
-func hasLine(lines []string, wanted string) bool {
-	for _, line := range lines {
-		if line == wanted {
-			return true
-		}
-	}
-	return false
-}
-
 func countMigrations() int {
 	if !isThere(migrationsFile) {
 		return 0
@@ -80,7 +72,7 @@ func sumMigrations(migrations []func(*Ledger) error) (sums []string) {
 // readRanSums returns the checksums of the steps that have run. Older libraries have kept none.
 func readRanSums(done int) []string {
 	ran := readLines(migrationSumsFile)
-	return ran[:lesser(len(ran), done)]
+	return ran[:min(len(ran), done)]
 }
 
 func earlierLine(place int, sum string) string { return fmt.Sprint(place+1, " ", sum, " -") }
@@ -97,7 +89,7 @@ func prepareMigrations(listed []string, done int) {
 			}
 		}
 		// Unless a step accepts this edit, the ledger fails, and the line goes with it.
-		if earlier, line := readLines(earlierMigrationsFile), earlierLine(place, old); !hasLine(earlier, line) {
+		if earlier, line := readLines(earlierMigrationsFile), earlierLine(place, old); !slices.Contains(earlier, line) {
 			writeLines(earlierMigrationsFile, append(earlier, line))
 		}
 	}
@@ -108,7 +100,7 @@ func checkMigrations(listed []string, done int) {
 	ran := readRanSums(done)
 	var edited []string
 	for place, old := range ran {
-		if place < len(listed) && listed[place] != old && !hasLine(readLines(earlierMigrationsFile), earlierLine(place, listed[place])) {
+		if place < len(listed) && listed[place] != old && !slices.Contains(readLines(earlierMigrationsFile), earlierLine(place, listed[place])) {
 			edited = append(edited, strconv.Itoa(place+1))
 		}
 	}

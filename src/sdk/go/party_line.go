@@ -46,7 +46,7 @@ const (
 // reading to the next, so whoever waits must read it at every tick.
 func (p *PartyLine) now() time.Time {
 	readAt := time.Now()
-	step := lesser(readAt.Sub(p.readAt), clockStepMax)
+	step := min(readAt.Sub(p.readAt), clockStepMax)
 	p.clock, p.readAt = p.clock.Add(step), readAt
 	return p.clock
 }
@@ -170,7 +170,7 @@ func (p *PartyLine) next(topic string, end time.Time) *PartyMessage {
 		defer p.marks.write(markRequest)
 	}
 	for len(p.inbox[topic]) == 0 {
-		wait := lesser(end.Sub(p.now()), clockTick)
+		wait := min(end.Sub(p.now()), clockTick)
 		select {
 		case message := <-p.line.arrivals():
 			p.take(message)

@@ -208,7 +208,7 @@ func (t *tree) withMarks(lines []string) (changes []string) {
 		if !strings.HasSuffix(line, "\t") {
 			changes = append(changes, line)
 		} else if size := len(t.get(line)); size > 0 {
-			changes = append(changes, line+strings.Repeat("\t", lesser(size/bytesPerMark, bufferBytes)))
+			changes = append(changes, line+strings.Repeat("\t", min(size/bytesPerMark, bufferBytes)))
 		}
 	}
 	return changes
