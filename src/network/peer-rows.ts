@@ -34,6 +34,7 @@ function describeConnection(peer: Peer) {
     ...(peer.hello.historyMs !== undefined && { historyMs: peer.hello.historyMs }),
     ...(status.lacksWorld && { lacksWorld: status.lacksWorld }),
     seq: status.seq,
+    helloSeq: peer.hello.seq,
     lcl: status.lcl,
     offersRelay: status.relay,
     unreached: status.unreached,

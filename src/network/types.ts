@@ -105,6 +105,8 @@ export interface PeerInfo extends PeerFacts {
   /** The role that the peer claims. */
   role: Role | null
   transport: TransportName | null
+  /** The last ledger that it had when it connected; absent while it is not connected. */
+  helloSeq?: number
   /** The shortest round trip on the connection in use, once one is measured. */
   minLatencyMs?: number
   /** The newest wire version that the peer speaks; null while not connected. */

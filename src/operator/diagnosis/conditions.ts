@@ -23,7 +23,7 @@ import { examineMachine } from './machine.ts'
 import { explainIsolation, explainMissing } from './missing-peers.ts'
 import { examineNetwork } from './network.ts'
 import { examineProgram } from './program.ts'
-import { examineMembers, examineSync } from './progress.ts'
+import { examineMembers, examineSync, withRefusedReads } from './progress.ts'
 import { examineQuorum } from './quorum.ts'
 import { examineRisks } from './risks.ts'
 import { examineSurroundings } from './sandbox.ts'
@@ -70,5 +70,6 @@ export function runChecks(node: NodeView, status: NodeStatus, standstill = findS
     ...examineFileSystem(node.state.shortcomings),
     ...examineMachine(contractPaths(dir).hist)
   ]
-  return markConsequences(checks, isolation !== null, status.quorum.validators - status.quorum.needed)
+  const spare = status.quorum.validators - status.quorum.needed
+  return markConsequences(withRefusedReads(checks, status), isolation !== null, spare)
 }

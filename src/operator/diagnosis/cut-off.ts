@@ -1,43 +1,75 @@
 /**
- * Decides whether this node is cut off, so that the network may have ledgers of which it knows nothing. Such a node
- * refuses reads, unless they accept stale data. See protocols/users.md, "A node that is cut off".
+ * The one rule for whether this node may serve its data as current. It may not while the network can have ledgers that
+ * it lacks, and then counts as cut off: it refuses reads, unless they accept stale data. See protocols/users.md, "A node
+ * that is cut off".
  *
- * The age of the last ledger alone proves nothing, because an idle network closes one only every round. The evidence is
- * that of the sync state in `status`.
+ * - The age of the last ledger alone proves nothing, because an idle network closes one only every round.
+ * - A healthy node is often a ledger behind its peers. So it is measured by what they had when they connected, which it
+ *   reaches once and for all.
+ * - While a quorum confirms this node's ledgers, no other peer's claim can make it refuse reads.
  */
 
+import type { PublicKey } from '../../base/model/index.ts'
+import { forcesAbstention, isAbstentionCause } from '../../consensus/abstention.ts'
+import type { NonVotingReason } from '../../network/index.ts'
 import type { CutOff } from '../../users/reads/types.ts'
-import { quorumNeeded, validatorsPresent } from '../node-view.ts'
+import { type NodeView, quorumNeeded, validatorsPresent } from '../node-view.ts'
 import { reachesQuorum, type TopologyView } from '../resilience/topology.ts'
+import { LOST_VOTES } from './absentees.ts'
 import { findStandstill } from './standstill.ts'
 
-/** A node that fetches ledgers has missed some time only if its last one is older than a round and this margin. */
+/** A node that fetches ledgers has missed some time if its last one is older than a round and this margin. */
 const MARGIN_MS = 10_000
 /** Each read asks, so a verdict is kept for this long. */
 const KEPT_MS = 100
 
-/** What a node knows about its contact with the network. */
-export interface Contact {
-  isForked: boolean
-  isFetching: boolean
-  isStandstill: boolean
-  isOnlyValidator: boolean
-  reachesQuorum: boolean
-  ledgerAgeMs: number
-  roundtimeMs: number
+type View = Parameters<typeof findStandstill>[0] & TopologyView & Pick<NodeView, 'ledgers'>
+
+/** True until this node has stored the ledgers that closed while it was stopped or out of touch. */
+function lacksEarlierLedgers(node: View): boolean {
+  const { network, ledgers, engine } = node
+  const { seq } = ledgers.tip()
+  const isAhead = (peer: PublicKey): boolean => (network.peer(peer).helloSeq ?? 0) > seq
+  const isOnThisChain = (peer: PublicKey): boolean => !engine.status.isForeign(peer)
+  const validators = engine.status.connectedValidators.filter(isOnThisChain)
+  if (validators.length === 0) {
+    if (engine.status.isValidator && quorumNeeded(node) === 1) return false
+    // Only observers connect this node to the validators, and one of them may be a stranger that lies.
+    const observers = network.connected().filter(isOnThisChain)
+    return observers.length > 0 && observers.every(isAhead)
+  }
+  const confirming = validators.filter((peer) => !isAhead(peer)).length + (engine.status.isValidator ? 1 : 0)
+  return validators.some(isAhead) && confirming < quorumNeeded(node)
+}
+
+/** True while the network waits for its operators after a restore, so that some node may yet bring a newer backup. */
+function awaitsNewerBackups(node: View): boolean {
+  const { network, engine, chain } = node
+  const { length } = chain.agreed.unl
+  const quorum = quorumNeeded(node)
+  const isWaiting = (reason: NonVotingReason): boolean =>
+    isAbstentionCause(reason)
+      ? LOST_VOTES.includes(reason) && forcesAbstention(reason, length, quorum)
+      : reason === 'awaits-observers'
+  const reports = engine.status.connectedValidators.map((peer) => network.peer(peer).nonVotingReasons ?? [])
+  if (engine.status.isValidator) reports.push(engine.status.nonVotingReasons)
+  return reports.filter((reasons) => reasons.some(isWaiting)).length > length - quorum
 }
 
 /** Returns why the node counts as cut off, or null. */
-export function explainCutOff(contact: Contact): string | null {
-  if (contact.isForked) return 'this node is on a branch that its network has abandoned'
-  if (contact.isFetching && contact.ledgerAgeMs > contact.roundtimeMs + MARGIN_MS)
-    return 'this node is still fetching the ledgers that it has missed'
-  if (!contact.reachesQuorum) return 'this node is in touch with fewer validators than a ledger needs'
+function explainCutOff(node: View, ledgerAgeMs: number): string | null {
+  const { chain, engine } = node
+  if (engine.status.isAbandoned) return 'this node is on a branch that its network has abandoned'
+  const hasPaused = engine.status.isCatchingUp && ledgerAgeMs > chain.agreed.roundtimeMs + MARGIN_MS
+  if (hasPaused || lacksEarlierLedgers(node)) return 'this node is still fetching the ledgers that it has missed'
+  // The count spares most reads the map of the network.
+  if (validatorsPresent(node) < quorumNeeded(node) && !reachesQuorum(node))
+    return 'this node is in touch with fewer validators than a ledger needs'
+  if (awaitsNewerBackups(node)) return 'the network waits after a restore, and another node may have later ledgers'
   // No ledger closes elsewhere without the only validator, so its data stays current while it cannot write.
-  return contact.isStandstill && !contact.isOnlyValidator ? 'no ledger closes at this node' : null
+  const isOnlyValidator = chain.agreed.unl.every((key) => key === node.publicKey)
+  return !isOnlyValidator && findStandstill(node) !== null ? 'no ledger closes at this node' : null
 }
-
-type View = Parameters<typeof findStandstill>[0] & TopologyView
 
 export class CutOffWatch {
   readonly #node: View
@@ -59,25 +91,12 @@ export class CutOffWatch {
     this.#kept = null
   }
 
-  /** The count spares most reads the profiling run. */
-  #reachesQuorum(): boolean {
-    return validatorsPresent(this.#node) >= quorumNeeded(this.#node) || reachesQuorum(this.#node)
-  }
-
   #judge(): CutOff | null {
-    const { chain, engine, clock = Date } = this.#node
+    const { engine, clock = Date } = this.#node
     const { seq, timeMs } = engine.status.tip
     // The genesis has no time, and a ledger's time may be ahead of this machine's clock.
     const ageMs = Math.round(Math.max(engine.status.silenceMs, seq === 0 ? 0 : clock.now() - timeMs))
-    const reason = explainCutOff({
-      isForked: engine.status.isAbandoned,
-      isFetching: engine.status.isCatchingUp,
-      isStandstill: findStandstill(this.#node) !== null,
-      isOnlyValidator: chain.agreed.unl.every((key) => key === this.#node.publicKey),
-      reachesQuorum: this.#reachesQuorum(),
-      ledgerAgeMs: ageMs,
-      roundtimeMs: chain.agreed.roundtimeMs
-    })
+    const reason = explainCutOff(this.#node, ageMs)
     return reason === null ? null : { seq, ageMs, reason }
   }
 }

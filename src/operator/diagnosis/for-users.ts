@@ -11,7 +11,7 @@ const KEPT = { factor: 100, leastMs: 500, mostMs: 5000 }
 /** A connected user has accepted the certificate, a start only delays a call, and a failed request has its own error. */
 const UNTOLD = ['certificate-invalid', 'starting', 'requests-fail']
 /** A read that these refuse says so itself, and they must not hide why another read has failed. */
-const CUT_OFF = ['no-quorum', 'stalled', 'catching-up']
+const CUT_OFF = ['no-quorum', 'stalled', 'catching-up', 'too-few-votes', 'restore-waits']
 
 export function toPublic(conditions: readonly Condition[]): PublicConditions {
   const pick = (duty: UserDuty): PublicConditions => {

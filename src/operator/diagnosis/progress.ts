@@ -5,29 +5,36 @@ import { DUPLICATE_KEY_ADVICE } from '../../network/index.ts'
 import type { DoctorCheck, NodeStatus } from '../admin-api/index.ts'
 import type { NodeView } from '../node-view.ts'
 import { recoveryWarnings } from '../resilience/topology.ts'
+import type { Code } from './catalogue.ts'
 import { check, raise } from './check.ts'
 import { examineLag } from './lag.ts'
 import { describeStandstill, type Standstill } from './standstill.ts'
 
 type Isolation = { found: string; remedy: string } | null
 
-export function examineSync(
-  status: NodeStatus,
-  standstill: Standstill | null,
-  isolation: Isolation = null
-): DoctorCheck[] {
-  const checks = describeSync(status, standstill, isolation)
-  if (status.cutOff === undefined) return checks
-  // A node that is cut off refuses reads.
+/** The conditions that can explain why a node is cut off. */
+const CUTTING_OFF = new Set<string | undefined>([
+  'starting',
+  'catching-up',
+  'diverged',
+  'no-quorum',
+  'stalled',
+  'too-few-votes',
+  'restore-waits'
+] satisfies Code[])
+
+/** A node that is cut off refuses reads. */
+export function withRefusedReads(checks: DoctorCheck[], { cutOff }: NodeStatus): DoctorCheck[] {
+  if (cutOff === undefined) return checks
   return checks.map((each) =>
-    each.breaks ? { ...each, breaks: [...new Set([...each.breaks, 'reads' as const])] } : each
+    CUTTING_OFF.has(each.code) ? { ...each, breaks: [...new Set([...(each.breaks ?? []), 'reads' as const])] } : each
   )
 }
 
-function describeSync(
+export function examineSync(
   { sync, role, seq, version, quorum, notVoting, lag }: NodeStatus,
   standstill: Standstill | null,
-  isolation: Isolation
+  isolation: Isolation = null
 ): DoctorCheck[] {
   const found = `hp-p2p ${version} runs as ${role}, ${sync}, ledger ${seq}`
   const halt = standstill && describeStandstill(standstill)

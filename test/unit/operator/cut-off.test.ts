@@ -1,31 +1,63 @@
 import { expect, it } from 'vitest'
-import { type Contact, explainCutOff } from '../../../src/operator/diagnosis/cut-off.ts'
+import type { NonVotingReason } from '../../../src/network/index.ts'
+import { CutOffWatch } from '../../../src/operator/diagnosis/cut-off.ts'
+import { createRig, key, synced, TIP } from './operator-rig.ts'
 
-/** One of four validators, late in an idle round. */
-const IDLE: Contact = {
-  isForked: false,
-  isFetching: false,
-  isStandstill: false,
-  isOnlyValidator: false,
-  reachesQuorum: true,
-  ledgerAgeMs: 44_000,
-  roundtimeMs: 45_000
+interface Scene {
+  /** By index. This node has the index 0. */
+  validators?: number[]
+  connected?: number[]
+  /** The peers that had later ledgers when they connected. */
+  ahead?: number[]
+  reports?: [NonVotingReason, ...nodes: number[]]
+  ledgerAgeMs?: number
+  status?: object
 }
 
-it.each<[string, Partial<Contact>]>([
+/** By default, this is one of four validators, late in an idle round. */
+async function explain(scene: Scene): Promise<string | null> {
+  const { validators = [0, 1, 2, 3], connected = validators.filter(Boolean), ahead = [], ledgerAgeMs = 44_000 } = scene
+  const { node, agreed, status, facts } = await createRig({ unl: validators.map(key), peers: synced(...connected) })
+  const reports: Scene['reports'] = scene.reports ?? ['other']
+  const [reason, ...reporters] = reports
+  const reasonsOf = (index: number) => (reporters.includes(index) ? [reason] : [])
+  for (const index of connected)
+    facts[key(index)] = { helloSeq: ahead.includes(index) ? TIP + 60 : TIP, nonVotingReasons: reasonsOf(index) }
+  agreed.roundtimeMs = 45_000
+  status.tip.timeMs -= ledgerAgeMs
+  Object.assign(status, { nonVotingReasons: reasonsOf(0), isForeign: () => false, isBehind: () => false }, scene.status)
+  Object.assign(node.network, { sinceLossMs: () => (ledgerAgeMs < 1000 ? Infinity : 0) })
+  return new CutOffWatch(node).find()?.reason ?? null
+}
+
+const STANDSTILL = { silenceMs: 600_000, abstention: null }
+
+it.each<[string, Scene]>([
   ['an idle network', {}],
-  ['fetching the newest ledger', { isFetching: true }],
-  ['the only validator, which cannot write', { isStandstill: true, isOnlyValidator: true }],
-  ['a clock that is an hour ahead', { ledgerAgeMs: 3_600_000 }]
-])('is not cut off: %s', (_, contact) => {
-  expect(explainCutOff({ ...IDLE, ...contact })).toBeNull()
+  ['fetching the newest ledger', { status: { isCatchingUp: true } }],
+  ['the only validator, which cannot write', { validators: [0], status: STANDSTILL }],
+  ['a clock that is an hour ahead', { ledgerAgeMs: 3_600_000 }],
+  ['one validator of four that claims later ledgers', { ahead: [3] }],
+  ['a stranger that claims later ledgers', { connected: [1, 2, 9], ahead: [9] }],
+  ['such a stranger at the only validator', { validators: [0], connected: [9], ahead: [9] }],
+  ['a validator on another chain', { validators: [0, 1], ahead: [1], status: { isForeign: () => true } }],
+  ['one restored validator of four', { reports: ['journal-lost', 0] }],
+  ['restored validators that vote at once', { validators: [0, 1, 2], reports: ['journal-lost', 0, 1, 2] }]
+])('is not cut off: %s', async (_, scene) => {
+  expect(await explain(scene)).toBeNull()
 })
 
-it.each<[string, Partial<Contact>, string]>([
-  ['a lost quorum, within the round', { reachesQuorum: false }, 'fewer validators'],
-  ['connections over which nothing comes', { isStandstill: true }, 'no ledger closes'],
-  ['a return after an hour', { isFetching: true, ledgerAgeMs: 3_600_000 }, 'still fetching'],
-  ['an abandoned branch', { isForked: true }, 'abandoned']
-])('is cut off: %s', (_, contact, words) => {
-  expect(explainCutOff({ ...IDLE, ...contact })).toContain(words)
+it.each<[string, Scene, string]>([
+  ['a lost quorum, within the round', { connected: [1] }, 'fewer validators'],
+  ['connections over which nothing comes', { status: STANDSTILL }, 'no ledger closes'],
+  ['a pause of an hour', { status: { isCatchingUp: true }, ledgerAgeMs: 3_600_000 }, 'still fetching'],
+  ['an observer that returns within the round', { validators: [1], ahead: [1] }, 'still fetching'],
+  ['a validator that returns together with another', { connected: [1, 2], ahead: [2] }, 'still fetching'],
+  ['a return through an observer', { validators: [1], connected: [9], ahead: [9], ledgerAgeMs: 0 }, 'still fetching'],
+  ['the only validator after a restore', { validators: [0], reports: ['journal-lost', 0] }, 'restore'],
+  ['an observer of a restored network', { validators: [1, 2, 3, 4], reports: ['journal-lost', 1, 2] }, 'restore'],
+  ['a wait for the backup of an observer', { validators: [0, 1], reports: ['awaits-observers', 1] }, 'restore'],
+  ['an abandoned branch', { status: { isAbandoned: true } }, 'abandoned']
+])('is cut off: %s', async (_, scene, words) => {
+  expect(await explain(scene)).toContain(words)
 })

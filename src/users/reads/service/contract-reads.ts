@@ -3,7 +3,8 @@
  * leases a copy of the agreed state from the engine, and runs there in a runner from the `RunnerPool`. Several
  * reads may share one execution. Ledgers never wait for a read.
  * - A read sees only agreed state, and at least as new a state as any answer or read that this node has already sent.
- * - A node that is cut off runs only the reads that accept stale data.
+ * - A node that is cut off runs only the reads that accept stale data. An answer that leaves the node once that is over
+ *   includes the ledgers that it had missed, however early its read came.
  * - A read cannot change the state. The sandbox prevents writes. Without a sandbox, the replica is checked afterwards
  *   and a read that has written fails.
  * - A newly deployed program serves reads only after it has run a ledger, in which it may migrate the state.
@@ -70,6 +71,8 @@ interface Job {
   /** The ledger that the user has named. It may be far ahead, so the read takes no turn until this node has it. */
   after: number
   acceptsStale: boolean
+  /** The node was cut off when the read came, so `needed` may lack ledgers that had closed by then. */
+  cameWhileCutOff: boolean
   askedMs: number
 }
 
@@ -211,6 +214,7 @@ export class ContractReads implements Reads {
       needed,
       after,
       acceptsStale,
+      cameWhileCutOff: this.cutOff !== null,
       askedMs: performance.now()
     }
     if (hold !== undefined && hold.target > Math.max(0, needed.seq)) this.#hold(job, hold)
@@ -303,13 +307,22 @@ export class ContractReads implements Reads {
   /** A failure does not tell whose read caused it, so the reads of a failed group are repeated one by one. */
   async #serveGroup(jobs: Job[], turn: Turn): Promise<Answer[] | null> {
     const users = jobs.map(({ user }) => user)
-    const latest = (key: keyof Position) => Math.max(...jobs.map(({ needed }) => needed[key]))
+    const mayLackLedgers = jobs.some(({ cameWhileCutOff }) => cameWhileCutOff)
+    const serve = (run: Run): Promise<Answer[]> => {
+      const positions = jobs.map(({ needed }) => needed)
+      if (mayLackLedgers) positions.push(this.#findNeeded())
+      const latest = (key: keyof Position) => Math.max(...positions.map((position) => position[key]))
+      return this.#serve(users, { seq: latest('seq'), timeMs: latest('timeMs') }, run)
+    }
     // A server's reads form no groups, so a crowd waits in the queue, while each turn waits only briefly for a runner.
     const isLate = this.#wasServer && jobs.some(({ askedMs }) => performance.now() - askedMs > RUNNER_LIMITS.patienceMs)
     const queuedMs = performance.now() - Math.max(...jobs.map(({ askedMs }) => askedMs))
     const run = { ...turn, isLate, queuedMs }
     try {
-      const answers = await this.#serve(users, { seq: latest('seq'), timeMs: latest('timeMs') }, run)
+      const isStale = mayLackLedgers && this.cutOff !== null
+      let answers = await serve(run)
+      // An answer is marked as stale only if the node is still cut off when it is sent.
+      if (isStale && this.cutOff === null) answers = await serve(run)
       this.#failures.count = 0
       return answers.length === jobs.length ? answers : null
     } catch (error) {

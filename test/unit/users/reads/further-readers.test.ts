@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import type { Execution } from '../../../../src/contract/index.ts'
 import { StateError } from '../../../../src/storage/state/disk/errors.ts'
 import { ContractReads, type ContractReadsOptions } from '../../../../src/users/reads/service/contract-reads.ts'
-import { ReadError } from '../../../../src/users/reads/types.ts'
+import { type CutOff, ReadError } from '../../../../src/users/reads/types.ts'
 import { log } from '../../storage/state/helpers.ts'
 
 const { create, version } = vi.hoisted(() => ({ create: vi.fn(), version: { seq: 1, timeMs: 0, configHash: '' } }))
@@ -37,7 +37,9 @@ async function rig(network: 'none' | 'host', readMs: number, settings = ['adapte
   }))
   const status = { agreedState: version, answeredUntilMs: 0, backlog: 0, contract: { sandbox: { active: true } } }
   const leaseState = vi.fn(async () => ({ stateDir: 'replica', version, release: async () => true }))
+  const contact = { cutOff: null as CutOff | null, tip: version.seq }
   const reads = new ContractReads({
+    findCutOff: () => contact.cutOff,
     config: {
       dir: 'node',
       reads: { mode: 'on', concurrency: 4, timeoutMs: 10_000 },
@@ -45,7 +47,7 @@ async function rig(network: 'none' | 'host', readMs: number, settings = ['adapte
     },
     genesis: {},
     createRunner: create,
-    ledgers: { tip: () => version },
+    ledgers: { tip: () => ({ seq: contact.tip }) },
     state: { metaDir: 'meta' },
     engine: { status, leaseState },
     programs: { use: (_: unknown, work: (installed: object) => unknown) => work({}) },
@@ -58,7 +60,7 @@ async function rig(network: 'none' | 'host', readMs: number, settings = ['adapte
     await Promise.all([...Array.from({ length: count }, read), vi.advanceTimersByTimeAsync(2000)])
   }
   await readAtOnce(1)
-  return { executed, readAtOnce, reads, status, leaseState }
+  return { executed, readAtOnce, reads, status, leaseState, contact }
 }
 
 it('serves a few quick pages from one instance, and a crowd from several', async () => {
@@ -104,4 +106,17 @@ it('tells the user why the engine can lend no state', async () => {
   await vi.advanceTimersByTimeAsync(200)
   expect(await failure).toBeInstanceOf(ReadError)
   expect(await failure).toMatchObject({ code: 'unavailable', message: 'too little disk space' })
+})
+
+it.each([
+  ['waits', false],
+  ['accepts stale data, and is running', true]
+])('serves a read from the ledgers that a returning node has fetched, if it %s', async (_, acceptsStale) => {
+  const { reads, leaseState, contact } = await rig('none', 30, [])
+  contact.cutOff = { seq: 1, ageMs: 30_000, reason: 'fetching' }
+  const answer = reads.readWithSeq('early', new Uint8Array(1), new AbortController().signal, { acceptsStale })
+  await vi.advanceTimersByTimeAsync(10)
+  Object.assign(contact, { cutOff: null, tip: 61 })
+  await Promise.all([answer, vi.advanceTimersByTimeAsync(1000)])
+  expect(leaseState).toHaveBeenLastCalledWith({ seq: 60, timeMs: 0 }, expect.anything(), false)
 })
