@@ -55,6 +55,7 @@ export async function openUsers(options: UsersOptions): Promise<Users> {
       proofs.settled(outputs)
       results.settled(settlement, answers)
       events.settled(settlement)
+      gateway.settledRequests.note(settlement)
     },
     connections: () => gateway.server,
     deliverWithProofs: (outputs) => proofs.deliver(outputs),

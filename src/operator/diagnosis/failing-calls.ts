@@ -46,13 +46,18 @@ export const adviseOnSandbox = (error: string): string | null =>
 
 export function examineCalls(node: NodeView, duty: 'requests' | 'reads'): DoctorCheck[] {
   const isOfReads = duty === 'reads'
-  const { failures } = isOfReads ? node.reads.recent : node.gateway.recentRequests
+  const { gateway } = node
+  const failures = isOfReads
+    ? node.reads.recent.failures
+    : (gateway.recentRequests.failures ?? gateway.settledRequests.failures)
   if (failures === null) return []
   const { failed, all, addresses, error, isConfirmed } = failures
   const { log, readLogs } = contractPaths(node.config.dir)
   const dir = shellWord(node.config.dir)
   const { lastDeploy } = node.chain.dates
-  const from = isConfirmed ? '' : `, but only for ${addresses.join(' and ')}`
+  let from = ''
+  if (addresses.length === 0) from = ' in the network'
+  else if (!isConfirmed) from = `, but only for ${addresses.join(' and ')}`
   const deploy = lastDeploy
     ? `the last deploy was ${describeSpan(node.clock.now() - lastDeploy.timeMs)} ago, in ledger ${lastDeploy.seq}`
     : 'there has been no deploy'

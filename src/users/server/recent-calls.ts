@@ -13,11 +13,11 @@ import type { Outcome } from '../requests/types.ts'
 /** These are small, so that a few calls show a fault or its repair. */
 const KEPT = { addresses: 20, callsOfAddress: 5 }
 export const RECENT_CALLS_MS = 600_000
-const FAILURES_MIN = 3
+export const FAILURES_MIN = 3
 /** One machine often has two addresses, by IPv4 and IPv6. */
 const ADDRESSES_MIN = 3
 /** After this many failures in a row, the successes of addresses that have not called since prove nothing. */
-const STREAK = 10
+export const STREAK = 10
 /** Loopback and private addresses, as `addressGroupOf` writes them. */
 const LOCAL = /^(127\.|10\.|192\.168\.|172\.(1[6-9]|2\d|3[01])\.|0:0:0:|f[cd]\w\w:)/
 
@@ -48,7 +48,7 @@ export function judgeAnswer(bytes: Uint8Array = new Uint8Array(), kind?: string)
 export interface CallFailures {
   failed: number
   all: number
-  /** The addresses most of whose calls have failed. */
+  /** The addresses most of whose calls have failed. Empty for the calls of the whole network. */
   addresses: string[]
   error: string
   /** False if one stranger could have caused all of it, or if the failures are few or old. */

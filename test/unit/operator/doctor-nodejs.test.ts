@@ -33,7 +33,7 @@ it("advises a restart if the node's own Node.js has been removed", async () => {
   const binary = '/nonexistent/bin/node'
   const node = {
     config: await loadConfig(dir, { checkFiles: false }),
-    gateway: { recentRequests: { failures: null } },
+    gateway: { recentRequests: { failures: null }, settledRequests: { failures: null } },
     chain: { agreed: {} },
     engine: { status: { partyLine: { note: null, rejected: new Map() } } },
     programs: {

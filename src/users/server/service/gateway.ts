@@ -18,6 +18,7 @@ import {
 } from '../../index.ts'
 import { UserConditions } from '../conditions.ts'
 import { RecentCalls } from '../recent-calls.ts'
+import { SettledCalls } from '../settled-calls.ts'
 import type { UserServerOptions } from '../types.ts'
 import type { UserServer } from '../user-server.ts'
 
@@ -27,7 +28,7 @@ const SIGNED_ONLY =
 export interface GatewayOptions {
   config: NodeConfig
   networkId: Hash
-  chain: Pick<AgreedChain, 'agreed'>
+  chain: Pick<AgreedChain, 'agreed' | 'dates'>
   engine: Engine
   programs: { readonly refusal: string | null }
   createUserServer(options: UserServerOptions): UserServer
@@ -47,11 +48,13 @@ export class Gateway {
   server: UserServer | null = null
   readonly conditions = new UserConditions()
   readonly recentRequests = new RecentCalls(() => this.#options.chain.agreed.program)
+  readonly settledRequests: SettledCalls
   readonly #options: GatewayOptions
   #unfollowCertificate = (): void => {}
 
   constructor(options: GatewayOptions) {
     this.#options = options
+    this.settledRequests = new SettledCalls(options.chain)
   }
 
   get requestTerms(): RequestTerms {
