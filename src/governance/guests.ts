@@ -76,8 +76,8 @@ type GuestNetwork = Pick<Network, 'handle' | 'request' | 'on' | 'connected' | 'r
 export class Guests implements LedgerListener {
   readonly lists: GuestLists
   readonly #options: GuestsOptions
-  /** The peers that have asked for this node's list on their present connection. */
-  readonly #askers = new Set<PublicKey>()
+  /** When each peer last asked for this node's list on its present connection, by performance.now(). */
+  readonly #askers = new Map<PublicKey, number>()
   /** When each peer is asked next, by performance.now(). */
   readonly #dueMs = new Map<PublicKey, number>()
   readonly #asking = new Map<PublicKey, Mutex>()
@@ -107,7 +107,7 @@ export class Guests implements LedgerListener {
       for (const known of [this.#askers, this.#dueMs, this.#openPeers]) known.delete(publicKey)
     })
     await network.handle(JOIN_SERVICES.guests, 1, LIMITS, async (_, from) => {
-      this.#askers.add(from)
+      this.#askers.set(from, performance.now())
       return encodeGuestList({ ...this.lists.own, isClosed })
     })
     await introductions.serve()
@@ -132,6 +132,14 @@ export class Guests implements LedgerListener {
   /** The connected peers that admit strangers. Only a closed node knows them. */
   get openPeers(): PublicKey[] {
     return [...this.#openPeers].sort()
+  }
+
+  /** The connected validators that admit no strangers. Only a closed node keeps asking for the list, so an open one knows them. */
+  get closedValidators(): PublicKey[] {
+    const sinceMs = performance.now() - 2 * REFRESH_MS
+    return [...this.#askers].flatMap(([peer, askedMs]) =>
+      askedMs > sinceMs && this.#options.chain.isValidator(peer) ? [peer] : []
+    )
   }
 
   /**
@@ -189,7 +197,7 @@ export class Guests implements LedgerListener {
     const { signal, log } = this.#options
     this.#isAnnouncementDue = false
     this.review()
-    const told = [...this.#askers].map((peer) =>
+    const told = [...this.#askers.keys()].map((peer) =>
       this.#peers?.network
         .request(peer, JOIN_SERVICES.guestsChanged, NOTHING, { signal, maxResponseBytes: 1024 })
         .catch((error: unknown) => log.debug({ err: error, peer }, 'a peer has not heard of the changed guests'))
@@ -227,7 +235,8 @@ export class Guests implements LedgerListener {
     const ask = async (): Promise<void> => {
       this.#dueMs.set(peer, performance.now() + TICK_MS)
       const answer = await askForGuests(network, peer, signal)
-      if (!answer.isClosed) this.#openPeers.add(peer)
+      if (answer.isClosed) this.#openPeers.delete(peer)
+      else this.#openPeers.add(peer)
       if (await this.lists.take(peer, answer)) this.#dueMs.set(peer, performance.now() + REFRESH_MS)
       this.review()
     }

@@ -89,6 +89,11 @@ export function examineHistory(
 }
 
 export function examineExposure({ config, programs, guests }: NodeView): DoctorCheck[] {
+  if (!config.network.restrict && guests.closedValidators.length > 0) {
+    const closed = guests.closedValidators.map((key) => abbreviate(key)).join(', ')
+    const found = `the network is closed at ${closed}, but strangers may connect to this node, and fetch the ledgers, the state and the program`
+    return [raise('network-open', found, CLOSING_ADVICE)]
+  }
   const open = guests.openPeers.map((key) => abbreviate(key))
   if (config.network.restrict && open.length === 0) return []
   const cause = config.network.restrict ? `strangers may connect to ${open.join(', ')}` : 'the network is open'

@@ -47,6 +47,7 @@ class Node {
   guests!: Guests
   invitations!: Invitations
   #life = new AbortController()
+  #isClosed = true
 
   constructor(up: Set<Node>) {
     this.up = up
@@ -54,6 +55,7 @@ class Node {
 
   async start(isClosed = true): Promise<void> {
     this.stop()
+    this.#isClosed = isClosed
     this.#life = new AbortController()
     const { ledgers, chain, up, key } = this
     const network = {
@@ -75,7 +77,7 @@ class Node {
   /** What the operator's commands see of this node. */
   get view(): NodeView {
     const { approvals, guests, invitations, chain, key } = this
-    const config = { network: { restrict: true, observers: [] }, contract: {} }
+    const config = { network: { restrict: this.#isClosed, observers: [] }, contract: {} }
     const parts = {
       network: { connected: () => [] },
       programs: { settingsOr: () => [] },
@@ -311,6 +313,18 @@ it('finds the peers that admit strangers', async () => {
   await pass(70)
   expect(host.guests.openPeers).toEqual([other.key])
   expect(JSON.stringify(examineExposure(host.view))).toContain('strangers may connect to')
+})
+
+it('warns the one open node of a closed network, until it has closed', async () => {
+  const { host, other } = await createPair('observer')
+  await other.start(false)
+  await pass(70)
+  expect(examineExposure(other.view)).toMatchObject([
+    { code: 'network-open', found: expect.stringContaining('strangers may connect to this node') }
+  ])
+  await other.start()
+  await pass(70)
+  expect([examineExposure(other.view), examineExposure(host.view)]).toEqual([[], []])
 })
 
 describe('a relay of the inviter', () => {
