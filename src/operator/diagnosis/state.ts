@@ -53,7 +53,11 @@ const RESTORE = '`hp-p2p restore` a backup into a new directory, and keep this o
 function adviceOnState(node: NodeView): string {
   const { agreed } = node.chain
   const { copyFailure } = node.engine.status.stateRepair
-  if (copyFailure instanceof StateError && copyFailure.code === 'not-kept') return FILE_SYSTEM_ADVICE
+  if (copyFailure instanceof StateError && copyFailure.code === 'not-kept') {
+    // A file system that has passed its trials is the less likely cause.
+    const stopWriter = 'stop the program that writes to that file in state/, and the node goes on by itself'
+    return node.state.shortcomings === null ? `${stopWriter}. If none does, ${FILE_SYSTEM_ADVICE}` : FILE_SYSTEM_ADVICE
+  }
   const isOnly = agreed.unl.length === 1 && agreed.unl[0] === node.publicKey
   const alone = 'this node is the only validator, so probably no peer has the agreed state'
   if (hasLostState(node)) {
