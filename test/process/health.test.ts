@@ -23,7 +23,7 @@ const adminport = await findFreePort()
 await editConfig(node.dir, { adminport, pubcert: 'cfg/cert.pem', pubkeyfile: 'cfg/key.pem' })
 await editConfig(other.dir, { history: 5000 })
 
-const probe = (path: string) => fetch(`http://${HOST}:${adminport}${path}`)
+const probe = (path: string, method = 'GET') => fetch(`http://${HOST}:${adminport}${path}`, { method })
 const health = (...options: string[]) => callCli(['health', node.dir, ...options])
 
 it('a stopped node is not healthy, and doctor names its expired certificate', async () => {
@@ -41,6 +41,8 @@ it('a node without a quorum is alive, but not ready', async () => {
   const unready = await probe('/readyz')
   expect([unready.status, await unready.text()]).toEqual([503, expect.stringContaining('waiting-for-quorum')])
   expect((await probe('/readyz?rollout')).status).toBe(503)
+  for (const [path, status] of Object.entries({ '/healthz': 200, '/readyz': 503, '/metrics': 405 }))
+    expect((await probe(path, 'OPTIONS')).status).toBe(status)
   expect(await health()).toMatchObject({ code: 0, stdout: 'alive\n' })
   expect(await health('--ready')).toMatchObject({ code: 1, stderr: expect.stringContaining('not ready: waiting-for') })
 })

@@ -105,8 +105,10 @@ export async function openConsoleServer(options: ConsoleServerOptions) {
       throw new ConsoleError(403, 'use an IP address or localhost: other names are refused, to prevent DNS rebinding')
     }
     const isApi = path.startsWith('/api/')
-    if (!['GET', isApi ? 'POST' : 'HEAD'].includes(request.method ?? ''))
-      throw new ConsoleError(405, 'this path takes another method')
+    const methods = isApi ? ['GET', 'POST'] : ['GET', 'HEAD']
+    // HAProxy checks with this method by default.
+    if (isProbe(path)) methods.push('OPTIONS')
+    if (!methods.includes(request.method ?? '')) throw new ConsoleError(405, 'this path takes another method')
     if (isApi) {
       const value = await api.answer(request, path.slice('/api'.length), signal)
       return isStream(value) ? value : json(200, value)
