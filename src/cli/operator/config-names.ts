@@ -11,8 +11,11 @@ function otherWay(name: string): string | null {
   if (name === 'contractid') return 'contractid cannot change: another contractid would make another network'
   if (name === 'wireversion')
     return 'wireversion increases automatically once all validators run a release that speaks a newer one'
-  const isKnown = CONFIG_KEY_NAMES.some((key) => key === name)
-  return isKnown ? `${name} is a setting of this node alone: set it in cfg/hp.cfg and start the node again` : null
+  const key = CONFIG_KEY_NAMES.find((each) => each === name)
+  if (key === undefined) return null
+  if (CONFIG_KEYS[key].scope === 'network')
+    return `${name} is fixed when a network begins: for another value, begin a new network with it in hp.cfg`
+  return `${name} is a setting of this node alone: set it in cfg/hp.cfg and start the node again`
 }
 
 /** Parses the arguments of `config set`. Throws a CliError that names the valid choices. */

@@ -121,8 +121,11 @@ async function loadOrCreateGenesis(
   }
   const difference = findGenesisDifference(stored, contractId, consensus)
   if (difference !== null) {
+    const remedy = ['contractid', 'interface', 'unsignedinputs'].includes(difference)
+      ? 'It is fixed for this network'
+      : 'To change an agreed setting, use `hp-p2p config set` or `hp-p2p unl`'
     log.warn(
-      `${difference} in hp.cfg is not what this network began with, so the node uses the network's value. To change an agreed setting, use \`hp-p2p config set\` or \`hp-p2p unl\`. After \`rekey\`, this warning needs no action`
+      `${difference} in hp.cfg is not what this network began with, so the node uses the network's value. ${remedy}. After \`rekey\`, this warning needs no action`
     )
   }
   return stored
