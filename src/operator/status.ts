@@ -161,9 +161,10 @@ function isStarting({ engine: { status } }: NodeView): boolean {
 function peerRows(node: NodeView): PeerRow[] {
   const all = node.network.peers()
   const waiting = node.network.waiting().map(
-    ({ publicKey, claimedName, address, sinceMs, lastMs }): PeerRow => ({
+    ({ publicKey, claimedName, address, sinceMs, lastMs, isDuplicate }): PeerRow => ({
       ...peerRow(node, node.network.peer(publicKey)),
-      ...{ claimedName, address, waitingSinceMs: sinceMs, lastError: 'waits to be admitted', lastErrorAtMs: lastMs }
+      ...{ claimedName, address, waitingSinceMs: sinceMs, lastError: 'waits to be admitted', lastErrorAtMs: lastMs },
+      ...(isDuplicate && { isDuplicate })
     })
   )
   const known = all

@@ -8,6 +8,7 @@ import { formatCount } from '../../base/util/format.ts'
 import { isContractDir } from '../../config/index.ts'
 import type { NodeNames } from '../../config/names.ts'
 import { adminRequest, type UnlRow, type UnlView } from '../../operator/admin-api/index.ts'
+import { CLONE_ADVICE } from '../../operator/admin-api/membership.ts'
 import { hasConfig, mayBeDir, placeDirs } from '../default-dir.ts'
 import { usageError } from '../errors.ts'
 import { addValidators } from '../operator/add-validators.ts'
@@ -106,7 +107,11 @@ async function runAdd(words: string[], options: ApprovalOptions): Promise<void> 
   if (count === 1) return await runChange('add-validator', words, options)
   const dirs = words.slice(0, -count)
   const keys = new Set<string>()
-  for (const word of words.slice(-count)) keys.add((await splitKey([...dirs, word], 'add-validator')).key)
+  for (const word of words.slice(-count)) {
+    const { key } = await splitKey([...dirs, word], 'add-validator')
+    if (keys.has(key)) throw usageError(`the key ${key} is given twice, but each node needs its own. ${CLONE_ADVICE}`)
+    keys.add(key)
+  }
   await addValidators(dirs, [...keys], options)
 }
 

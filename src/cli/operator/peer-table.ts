@@ -7,6 +7,7 @@ import { shellWord } from '../../base/util/shell-word.ts'
 import type { NodeNames } from '../../config/names.ts'
 import { listClaims } from '../../operator/admin-api/claimed-names.ts'
 import type { PeerRow } from '../../operator/admin-api/index.ts'
+import { CLONE_ADVICE } from '../../operator/admin-api/membership.ts'
 import { formatMs, formatTime, formatYesNo, printable } from '../terminal/output.ts'
 import { type Column, formatTable } from '../terminal/table.ts'
 import { terminalWidth, wrapText } from '../terminal/terminal.ts'
@@ -103,6 +104,9 @@ export function formatWaiting(waiting: PeerRow[], dir: string): string {
   const node = printable(shellWord(dir))
   return [
     formatTable(waiting, columns, null),
+    ...waiting
+      .filter(({ isDuplicate }) => isDuplicate)
+      .map(({ publicKey }) => `Two nodes wait with the key ${text(publicKey)}. ${CLONE_ADVICE}.`),
     "Anybody can knock under any name, so get the key from the node's owner. Then, on a validator:",
     `  hp-p2p unl add ${node} KEY...   for validators`,
     `  hp-p2p peers admit ${node} KEY  for an observer`

@@ -5,6 +5,7 @@
 
 import type { PublicKey } from '../../base/model/index.ts'
 import { isNodeName } from '../../base/model/node-name.ts'
+import { ipOf } from '../addresses/addresses.ts'
 import { chooseEvicted } from '../addresses/eviction.ts'
 
 export const KNOCKS_MAX = 64
@@ -19,10 +20,19 @@ export interface Knock {
   address: string
   sinceMs: number
   lastMs: number
+  /** Two machines knock with this key by turns, as after one was cloned. */
+  isDuplicate: boolean
+}
+
+interface Entry extends Omit<Knock, 'isDuplicate'> {
+  /** The name and IP address of the last knock, and the ones that it has replaced. */
+  senders: [last: string, former?: string | undefined]
+  /** When the former sender last came back. A node that has moved or was renamed does not. */
+  returnedMs: number
 }
 
 export class Knocks {
-  readonly #waiting = new Map<PublicKey, Knock>()
+  readonly #waiting = new Map<PublicKey, Entry>()
 
   /** A full list takes a node only in place of one from an address that has more entries. */
   add(publicKey: PublicKey, name: string, address: string): void {
@@ -35,13 +45,22 @@ export class Knocks {
     }
     const lastMs = Date.now()
     const claimedName = isNodeName(name) ? name : undefined
-    this.#waiting.set(publicKey, { publicKey, claimedName, address, sinceMs: known?.sinceMs ?? lastMs, lastMs })
+    const sender = `${claimedName} ${ipOf(address)}`
+    const [last, former] = known?.senders ?? []
+    this.#waiting.set(publicKey, {
+      ...{ publicKey, claimedName, address, sinceMs: known?.sinceMs ?? lastMs, lastMs },
+      senders: [sender, sender === last ? former : last],
+      returnedMs: sender === former ? lastMs : (known?.returnedMs ?? Number.NEGATIVE_INFINITY)
+    })
   }
 
   /** Oldest first. */
   list(): Knock[] {
     for (const { publicKey, lastMs } of this.#waiting.values())
       if (Date.now() - lastMs > LISTED_MS) this.#waiting.delete(publicKey)
-    return [...this.#waiting.values()]
+    return [...this.#waiting.values()].map(({ senders, returnedMs, ...knock }) => ({
+      ...knock,
+      isDuplicate: Date.now() - returnedMs <= LISTED_MS
+    }))
   }
 }

@@ -59,3 +59,7 @@ export const NO_QUORUM_ADVICE =
 /** Only the removed node knows these, and its operator need not approve. */
 export const BEFORE_STOPPING =
   'Before that node stops for good, move its integrations, private files and scheduled backups.'
+
+/** Completes a warning about two waiting nodes with one key. */
+export const CLONE_ADVICE =
+  'If a machine was cloned, stop `join` on one, and run it there with another directory, which gives it a key of its own'

@@ -162,6 +162,8 @@ export interface PeerRow extends PeerFacts {
   publicKey: PublicKey | null
   /** Set for a stranger that has knocked at this closed node, and waits to be admitted. */
   waitingSinceMs?: number
+  /** Set if two waiting nodes use this key. */
+  isDuplicate?: true
   role: NodeRole | 'unknown'
   transport: string | null
   synced: boolean | null

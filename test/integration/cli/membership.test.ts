@@ -133,6 +133,10 @@ describe('an approval by the command line', () => {
     expect([code, JSON.parse(out)]).toMatchObject([0, { inForce: false, validators: keys.map((key) => ({ key })) }])
     expect((await finishCli(startCli(['unl', 'add', ...keys], { HP_P2P_DIR: dir }))).code).toBe(0)
     expect((await callCli(['unl', 'add', dir, OTHER, 'mistyped', HASH])).code).toBe(2)
+    expect(await callCli(['unl', 'add', dir, OTHER, OTHER])).toMatchObject({
+      code: 2,
+      err: expect.stringMatching(/given twice.*cloned/s)
+    })
     expect(asked).toEqual([keys, keys])
   })
 
@@ -173,6 +177,7 @@ describe('an approval by the command line', () => {
   it.each([
     ['unl', /`hp-p2p unl add`/],
     ['contractid', /another network/],
+    ['unsignedinputs', /is fixed when a network begins/],
     ['pubport', /of this node alone: set it in cfg\/hp\.cfg/]
   ])('for %s has another way', async (name, words) => {
     const dir = await startNode('a')

@@ -37,3 +37,15 @@ it('a node is listed since its first knock, and until it stops knocking', () => 
   vi.advanceTimersByTime(20_000)
   expect(knocks.list()).toEqual([])
 })
+
+it('tells two machines with one key from a node that has moved, until one of them stops', () => {
+  vi.useFakeTimers()
+  const knocks = new Knocks()
+  const knockFrom = (host: number) => {
+    vi.advanceTimersByTime(3000)
+    knocks.add(key(0), 'clone', from(host))
+    return knocks.list()[0]?.isDuplicate
+  }
+  expect([1, 1, 2, 2, 1, 2].map(knockFrom)).toEqual([false, false, false, false, true, true])
+  expect(Array.from({ length: 11 }, () => knockFrom(2)).at(-1)).toBe(false)
+})
