@@ -131,7 +131,7 @@ export function addRequestsCommand(program: Command): void {
     .description("List users' requests, with their answers or errors and what the contract has logged.")
     .option('--user <key>', 'only those of this user; 8 digits of the key are enough', readUser)
     .option('--failed', 'only those that got an error, or whose execution failed')
-    .option('--search <text>', 'only those with this text in the time, call, answer or log', readSearch)
+    .option('--search <text>', 'only those with these words in the time, call, answer or log', readSearch)
     .option('--to <seq>', 'the newest ledger to look at', wholeNumber(1, MAX_SEQ))
     .option('--count <n>', 'number of recent requests to show', wholeNumber(1, COUNT_MAX), REQUESTS_LISTED.usual)
     .addOption(recoveryOption())

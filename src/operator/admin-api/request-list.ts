@@ -62,7 +62,7 @@ export interface RequestFilter {
   user?: string | undefined
   /** Only requests with an error, or whose execution failed. */
   failed?: boolean | undefined
-  /** Is looked for in the time, the user, the call, the answer and the logged lines, whatever the case. */
+  /** Each word is looked for in the time, the user, the call, the answer and the logged lines, whatever the case. */
   text?: string | undefined
   /** The console shows local times, and so searches them. The default is UTC. */
   timeZone?: string | undefined

@@ -59,6 +59,19 @@ function localTime(timeMs: number, timeZone: string): string {
   return local.formatter.format(timeMs)
 }
 
+/** Returns the words, given in lower case, that none of the texts has. */
+function findMissing(words: string[], texts: Pick<RequestText, 'text' | 'decoded'>[]): string[] {
+  let missing = words
+  for (const { text, decoded } of texts) {
+    if (missing.length === 0) break
+    const lower = text.toLowerCase()
+    // Within JSON, a quote or a backslash that a user has typed is escaped.
+    missing = missing.filter((word) => !lower.includes(word) && !lower.includes(JSON.stringify(word).slice(1, -1)))
+    if (decoded !== undefined) missing = findMissing(missing, [decoded])
+  }
+  return missing
+}
+
 /** Returns null if each request has an outcome of its own. */
 function outcomeOfAll({ next, outputs }: ExecutedLedger): RequestOutcome | null {
   if (next === null) return 'pending'
@@ -84,28 +97,27 @@ export function* rowsOf(
   const pairs = pairRequests(ledger, config, common === null ? outputs : null)
   const { shared, ownOf } = assignLines(lines, pairs, ledger)
   const time = isoTime(ledger.header.timeMs)
-  const wanted = filter.text?.toLowerCase()
-  // Within JSON, a quote or a backslash that a user has typed is escaped.
-  const spellings = wanted === undefined ? [] : [...new Set([wanted, JSON.stringify(wanted).slice(1, -1)])]
-  const has = ({ text, decoded }: Pick<RequestText, 'text' | 'decoded'>): boolean =>
-    wanted === undefined ||
-    spellings.some((spelling) => text.toLowerCase().includes(spelling)) ||
-    (decoded !== undefined && has(decoded))
+  const words = [...new Set(filter.text?.toLowerCase().match(/\S+/g))]
   const spelledTimes =
-    filter.timeZone !== undefined && /^[\d :-]+$/.test(wanted ?? '')
+    filter.timeZone !== undefined && words.some((word) => /^[\d:-]+$/.test(word))
       ? [localTime(ledger.header.timeMs, filter.timeZone)]
       : [time, time.replace('T', ' ')]
-  const isAllFound = spelledTimes.some((text) => has({ text })) || shared.some(has)
+  const wanted = findMissing(words, [...spelledTimes.map((text) => ({ text })), ...shared])
   const budget = createInflateBudget()
   // Thousands of requests may share one large answer, which is examined once.
   const examined = new Map<Pair['answer'], ReturnType<typeof examine>>()
   const examine = (answer: Pair['answer']) => {
-    if (answer === undefined) return { text: null, isError: false, hasError: false, isFound: false }
+    if (answer === undefined) return { text: null, isError: false, hasError: false, missing: wanted }
     const text = readText(answer.payload, budget)
     const isRaw = answer.kind === 'raw'
     const isError = answer.kind === 'error' || HTTP_ERROR.test(text.text) || (isRaw && RAW_ERROR.test(text.text))
     const hasError = isError || (answer.isShared === true && text.text.includes('\nerror: '))
-    return { text: shorten(text, textLength), isError: isError && !answer.isShared, hasError, isFound: has(text) }
+    return {
+      text: shorten(text, textLength),
+      isError: isError && !answer.isShared,
+      hasError,
+      missing: findMissing(wanted, [text])
+    }
   }
   for (let index = Math.min(from, pairs.length - 1); index >= 0; index--) {
     const pair = pairs[index] as Pair
@@ -114,8 +126,10 @@ export function* rowsOf(
     if (filter.failed && !answer.hasError && common !== 'failed' && common !== 'retried') continue
     const call = readText(pair.message, budget)
     const own = ownOf(pair)
-    const isFound = isAllFound || answer.isFound || has(call) || has({ text: pair.user }) || own.some(has)
-    if (!isFound && !(/[%+]/.test(call.text) && has({ text: unescapeForm(call.text) }))) continue
+    let missing = findMissing(answer.missing, [call, { text: pair.user }, ...own])
+    if (missing.length > 0 && /[%+]/.test(call.text))
+      missing = findMissing(missing, [{ text: unescapeForm(call.text) }])
+    if (missing.length > 0) continue
     const listed = own.slice(-LINES.listed)
     const others = shared.slice(Math.max(0, shared.length - (LINES.listed - listed.length)))
     yield {

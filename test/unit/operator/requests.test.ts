@@ -120,6 +120,11 @@ describe('the list of requests', () => {
     }
   })
 
+  it('finds the words of a search in any order, in the call and in the answer', () => {
+    const find = (text: string) => list([[ADA, 'order 3 red pens']], [[ADA, 'sold out']], { filter: { text } }).length
+    expect(['pens order', 'pens  sold', 'blue pens'].map(find)).toEqual([1, 1, 0])
+  })
+
   it('finds what a form has posted to the API', () => {
     const find = (sent: string, text: string) => list([[ADA, sent]], [], { filter: { text } }).length
     expect(find('mail=ada%40example.org', 'ada@example.org')).toBe(1)
