@@ -83,6 +83,8 @@ export interface EngineFacts {
   isInAgreement: boolean
   lastDifference: DifferenceStatus | null
   failureStreak: FailureStreak | null
+  /** Why the last few failed executions on this node have failed, oldest first. */
+  recentFailures: { seq: number; reason: string }[]
   /** If the contract has worked, and since then failed only on users' inputs: the first such ledger. */
   failsOnInputsSince: number | null
   partyLine: PartyLineStatus

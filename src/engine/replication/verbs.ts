@@ -98,6 +98,7 @@ function createFacts(parts: Parts): EngineFacts {
     isInAgreement: () => executor.isInAgreement,
     lastDifference: () => differences.last,
     failureStreak: () => executor.failures.streak,
+    recentFailures: () => executor.failures.recent,
     failsOnInputsSince: () => executor.failures.onInputsSince,
     partyLine: () => executor.partyLine,
     contract: () => runner,

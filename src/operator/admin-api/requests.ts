@@ -44,7 +44,7 @@ export const VALIDATOR_APPROVALS = [
 export const SETTING_APPROVAL = v.strictObject({
   kind: v.literal('set'),
   name: numberName,
-  value: v.pipe(v.number(), v.safeInteger())
+  value: v.pipe(v.number('must be a number'), v.safeInteger('must be a whole number of at most 15 digits'))
 })
 
 const APPROVAL: Schema<ApprovalRequest> = v.strictObject({

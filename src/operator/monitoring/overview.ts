@@ -14,6 +14,7 @@ import { listCauses } from '../admin-api/conditions.ts'
 import type { AdminSource, NodeStatus } from '../admin-api/index.ts'
 import type { NodeView } from '../node-view.ts'
 import type { ConsoleSource, Details, Member, Overview } from '../web-console/index.ts'
+import { LOG_LINES } from '../web-console/types.ts'
 import type { Activity } from './activity.ts'
 import { cached } from './cached.ts'
 import { backUpInto, createConsoleBackups } from './console-backups.ts'
@@ -22,7 +23,6 @@ import { dryRunCommand, Reviews } from './deploy-reviews.ts'
 
 const OVERVIEW_MS = 250
 const NAMES_MS = 3000
-const LOG_LINES = 300
 const LOG_BYTES = 64 * 1024
 
 /** Collects what the console shows. */
@@ -121,6 +121,7 @@ function viewDetails(node: NodeView, admin: AdminSource, names: Details['names']
     ...{ userUrls, peers, lastDifference },
     causes: listCauses(conditions).map((each) => ({ ...each, cause: label(each.cause), remedy: label(each.remedy) })),
     undone: undoneDeploy && describeUndone(undoneDeploy),
+    failures: node.engine.status.recentFailures,
     stateRoot: node.state.committedRoot,
     names: { ...claims, ...names },
     userCount: node.gateway.server?.users().length ?? 0

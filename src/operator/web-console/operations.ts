@@ -89,6 +89,7 @@ export const CHANGES = new Map<string, Change>([
   ['/backup', change(BACKUP, ({ backups }) => backups.start())],
   ['/v1/state/query', change(SHORT_QUERY, ({ admin }, request, signal) => admin.query(request, signal))],
   ['/v1/peers/connect', change(ADDRESS, ({ admin }, { address }) => admin.connectPeer(address))],
+  ['/v1/peers/admit', change(PEER, ({ admin }, { peer }) => admin.admitGuest(peer))],
   ['/v1/peers/ban', change(PEER, ({ admin }, { peer }) => admin.banPeer({ peer }))],
   ['/v1/peers/unban', change(PEER, ({ admin }, { peer }) => admin.unbanPeer(peer))]
 ])

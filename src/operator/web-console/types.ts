@@ -18,6 +18,9 @@ import type {
   PendingChangeView
 } from '../admin-api/index.ts'
 
+/** The console shows only the end of a log. */
+export const LOG_LINES = 300
+
 /** A validator's part in a ledger. Without its proposal in the ledger, it is `late` if connected and `absent` if not. */
 export type Participation = 'included' | 'late' | 'absent'
 
@@ -91,6 +94,8 @@ export interface Details extends Pick<NodeStatus, 'lastDifference'> {
   causes: Cause[]
   /** What `status` says about the last deploy, if it was undone. */
   undone: string[] | null
+  /** Why the last few failed executions on this node have failed, oldest first. */
+  failures: { seq: number; reason: string }[]
   stateRoot: Hash
   peers: PeerRow[]
   /** The operator's names for nodes. */
@@ -171,7 +176,15 @@ export interface ConsoleBackups {
 export interface ConsoleSource {
   admin: Pick<
     AdminSource,
-    'integrations' | 'ledger' | 'searchRequests' | 'query' | 'approve' | 'connectPeer' | 'banPeer' | 'unbanPeer'
+    | 'integrations'
+    | 'ledger'
+    | 'searchRequests'
+    | 'query'
+    | 'approve'
+    | 'connectPeer'
+    | 'admitGuest'
+    | 'banPeer'
+    | 'unbanPeer'
   >
   changes: ConsoleChanges
   deploys: DeployReviews

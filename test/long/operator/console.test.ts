@@ -72,6 +72,8 @@ def handle(request, ledger):
         return os.urandom(8).hex()
     if request.text == "crash":
         raise ValueError("a bug")
+    if request.text == "exit":
+        os._exit(3)
     ledger.db.execute("insert into note(text) values (?)", (request.text,))
 
 serve(handle, migrations=[${migrations.join(', ')}])
@@ -136,6 +138,12 @@ describe('the console', needs('Chromium, Caddy and Python', CAN_RUN), () => {
     expect(await verdict.innerText()).not.toContain('survives')
   })
 
+  it('is not green while the requests of another node fail', async () => {
+    for (let count = 0; count < 3; count++) await send('crash')
+    await oslo.waitFor('the note', ({ conditions }) => conditions.some(({ code }) => code === 'requests-fail'))
+    expect((await callCli(['status', oslo.dir])).stdout).not.toMatch(/^All is well/)
+  })
+
   it('warns before an approval, and follows a change until it is withdrawn or in force', async () => {
     await open('Settings')
     await review('exectimeout', '20000')
@@ -162,6 +170,9 @@ describe('the console', needs('Chromium, Caddy and Python', CAN_RUN), () => {
     await propose(CREATE, DELETE)
     await press('Review deploy')
     await see('make a backup first')
+    await page.setViewportSize({ width: 1280, height: 400 })
+    expect((await button('Approve deploy').boundingBox())?.y).toBeLessThan(380)
+    await page.setViewportSize({ width: 1280, height: 800 })
     const { backups } = contractPaths(own.dir)
     writeFileSync(backups, 'no folder')
     await press('Make a backup')
@@ -231,7 +242,16 @@ describe('the console', needs('Chromium, Caddy and Python', CAN_RUN), () => {
     }
     await run('select 6 * 8')
     await see(/^48$/)
+    await Promise.all([page.waitForEvent('download'), press('Export CSV')])
+    await see('All rows are in')
+    await run('select 6 * 8')
+    await gone('All rows are in')
+    await see(/^48$/)
+    await page.getByLabel('Database').fill('other.db')
+    await page.getByLabel('Database').blur()
+    await gone('1 row, in the state')
     await open('Logs')
+    await see('at most its last 300 lines')
     await open('Data')
     expect(await page.getByLabel('SQL statement').inputValue()).toBe('select 6 * 8')
   })
@@ -254,10 +274,10 @@ describe('the console', needs('Chromium, Caddy and Python', CAN_RUN), () => {
 
   it('pages through the requests, and denies none while ledgers are awaited', async () => {
     await press('Show older requests')
-    await expect.poll(() => button('crash').count()).toBe(60)
+    await expect.poll(() => button('crash').count()).toBe(63)
     await send('newest')
     await button('newest').waitFor()
-    expect(await button('crash').count()).toBe(60)
+    expect(await button('crash').count()).toBe(63)
     const json = { requests: [], next: null, awaitedBefore: 7 }
     await page.route('**/ledgers/requests', (route) => route.fulfill({ json }))
     await page.getByLabel('Search requests').fill('unheard of')
@@ -276,6 +296,25 @@ describe('the console', needs('Chromium, Caddy and Python', CAN_RUN), () => {
     await see('The validators got different results for ledger')
     await see(lastDifference?.lines[0] as string)
     await press('Close')
+  })
+
+  it('names the exit code of a request that has ended the program', async () => {
+    await send('exit')
+    await page.getByRole('row', { name: 'crashed the program' }).getByRole('button', { name: 'exit' }).click()
+    await page.getByRole('dialog').getByText('exit code 3').waitFor()
+    await press('Close')
+  })
+
+  it('counts no frozen validator as voting', async () => {
+    await open('Network')
+    for (const { pid } of [oslo, lisbon]) process.kill(pid, 'SIGSTOP')
+    try {
+      await page.locator('.figures').getByText('2 of 4').waitFor()
+      await page.locator('h1 .badge.bad').waitFor({ timeout: 120_000 })
+    } finally {
+      for (const { pid } of [oslo, lisbon]) process.kill(pid, 'SIGCONT')
+    }
+    await cluster.waitUntilReady()
   })
 
   it('shows a ban, and fits a phone', async () => {

@@ -96,6 +96,7 @@ const MOST: Record<string, number | ((scale: Scale) => number)> = {
   'VoteBook.rounds': 41,
   'VoteBook.latest': perMember,
   'Backlog.recent': 17,
+  'Failures.recent': 32,
   'Backlog.roots': 256,
   'ApprovalBook.entries': perMember,
   'Approvals.heard': perMember,

@@ -12,12 +12,15 @@ import { describeWait } from './party-line-notes.ts'
 
 /** This many failures in a row may point to a broken contract. */
 const MANY = 3
+/** No ledger records why an execution has failed, so this many reasons are kept for the console. */
+const REASONS_KEPT = 32
 
 /**
  * Reports a streak immediately if the contract has not worked since the node started, and otherwise after three
  * failures.
  */
 export class Failures {
+  recent: { seq: number; reason: string }[] = []
   #hasWorked = false
   #streak: FailureStreak | null = null
   /** The streak without its last ledger. */
@@ -27,6 +30,7 @@ export class Failures {
   /** A ledger that is reported twice counts once, with the later reason. */
   failed(seq: number, reason: string, isOnInput = false): void {
     this.#mayBeInputs &&= isOnInput
+    this.recent = [...this.recent.filter((each) => each.seq !== seq), { seq, reason }].slice(-REASONS_KEPT)
     const { count, firstSeq, lastSeq } = this.#streak ?? { count: 0, firstSeq: seq, lastSeq: null }
     if (seq !== lastSeq) this.#before = this.#streak
     this.#streak = { count: seq === lastSeq ? count : count + 1, firstSeq, lastSeq: seq, reason }

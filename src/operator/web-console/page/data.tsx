@@ -203,7 +203,7 @@ function Query({ list, database, root }: Place & { list: QueryRequest['list'] | 
           <input aria-label="Prefix" placeholder="Prefix" value={text} onInput={onInput} />
         )}
         <button type="submit">Run</button>
-        <Exports request={request} name={list ?? 'query'} />
+        <Exports key={asked?.turn} request={request} name={list ?? 'query'} />
       </form>
       {asked !== null && <Answer {...asked} root={root} />}
     </>
@@ -235,7 +235,7 @@ export function Data({ details }: Snapshot) {
       {list === 'tables' ? (
         <Tables key={database} database={database} root={details.stateRoot} />
       ) : (
-        <Query key={list} list={list} database={database} root={details.stateRoot} />
+        <Query key={`${list} ${database}`} list={list} database={database} root={details.stateRoot} />
       )}
     </Card>
   )

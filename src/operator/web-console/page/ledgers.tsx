@@ -72,8 +72,11 @@ const useLedger = (name: string) =>
 /** Says why an execution had no effect, or lost its outputs. `status` reports only on the last results that differed. */
 function Failure({ ledger: { seq, outcome }, details }: { ledger: LedgerView; details: Details }) {
   if (outcome === null || outcome.status === 'ok') return null
-  if (outcome.status === 'failed')
-    return <Notice tone="bad" text={`The execution of ledger ${seq} failed. The contract’s log may say why.`} />
+  if (outcome.status === 'failed') {
+    const reason = details.failures.find((failure) => failure.seq === seq)?.reason
+    const why = reason === undefined ? '. The contract’s log may say why.' : `: ${reason}.`
+    return <Notice tone="bad" text={`The execution of ledger ${seq} failed${why}`} />
+  }
   const last = details.lastDifference
   const report =
     last === null || last.seq === seq ? '' : ` This is the report on the last difference, in ledger ${last.seq}:`

@@ -1,7 +1,7 @@
 /** The console's Logs view, which tails the contract's stdout and stderr and the node's log. */
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type { LogEntry, LogSource } from '../../../base/logs/index.ts'
-import type { Snapshot } from '../types.ts'
+import { LOG_LINES, type Snapshot } from '../types.ts'
 import { Loaded, POLL_MS, useData } from './loading.tsx'
 import { Card, formatMoment, SignInHint, Toggle, visible } from './parts.tsx'
 import { request } from './requests.ts'
@@ -58,6 +58,9 @@ export function Logs({ details }: Snapshot) {
       <Log title="Contract: stdout" source="stdout" />
       <Log title="Contract: stderr" source="stderr" />
       <Log title="Node" source="node" />
+      <p class="plain">
+        Each log shows at most its last {LOG_LINES} lines. <code>hp-p2p logs</code> prints more.
+      </p>
     </>
   )
 }

@@ -16,10 +16,22 @@ import { createClient, Loaded, POLL_MS, useData } from './loading.tsx'
 import { Logs } from './logs.tsx'
 import { namerOf } from './members.ts'
 import { Network } from './network.tsx'
-import { Badge, Button, Card, formatDuration, formatNumber, Notice, ShortKey, SignInHint, visible } from './parts.tsx'
+import {
+  Badge,
+  Button,
+  Card,
+  formatDuration,
+  formatNumber,
+  Notice,
+  ShortKey,
+  SignInHint,
+  type Tone,
+  visible
+} from './parts.tsx'
 import { Requests } from './request-list.tsx'
 import { CallError, request, SESSION, signIn, signOut } from './requests.ts'
 import { Settings } from './settings.tsx'
+import { WaitingNodes } from './waiting.tsx'
 
 const SNAPSHOT_TIMEOUT_MS = 5000
 
@@ -29,7 +41,9 @@ const VIEWS = Object.entries({ Network, Requests, Data, Ledgers, Logs, Health, S
   hash: `#${name.toLowerCase()}`
 }))
 
-function Figures({ seq, silenceMs, quorum, pace, users, pendingInputs, state }: Overview) {
+function Figures({ seq, silenceMs, quorum, members, pace, users, pendingInputs, state }: Overview) {
+  // A frozen validator is still connected.
+  const voting = members.filter(({ isValidator, absence }) => isValidator && absence === null).length
   const figures = [
     [
       'Last ledger',
@@ -38,7 +52,7 @@ function Figures({ seq, silenceMs, quorum, pace, users, pendingInputs, state }: 
         ? `${formatNumber(pace.ledgersPerMinute)} closed in the last minute`
         : `no new ledger for ${formatDuration(silenceMs)}`
     ],
-    ['Validators connected', `${quorum.present} of ${quorum.validators}`, `${quorum.needed} needed to close a ledger`],
+    ['Validators voting', `${voting} of ${quorum.validators}`, `${quorum.needed} needed to close a ledger`],
     ['User connections', formatNumber(users), `${formatCount(pendingInputs, 'input')} waiting for a ledger`],
     [
       'Contract state',
@@ -59,9 +73,18 @@ function Figures({ seq, silenceMs, quorum, pace, users, pendingInputs, state }: 
   )
 }
 
+/** Every other state is a fault. */
+const SYNC_TONES: Partial<Record<Overview['sync'], Tone>> = {
+  synced: 'plain',
+  starting: 'warn',
+  stopping: 'warn',
+  'catching-up': 'warn'
+}
+
 function Masthead({ overview, details, isLive }: Snapshot & { isLive: boolean }) {
   const state = isLive ? overview.sync.replaceAll('-', ' ') : 'offline'
   const { publicKey, contractId, role, version, uptimeS } = overview
+  const tone = isLive ? (SYNC_TONES[overview.sync] ?? 'bad') : 'bad'
   const name = namerOf(details)(publicKey)
   useEffect(() => {
     document.title = `${name} ${state} · hp-p2p`
@@ -71,7 +94,7 @@ function Masthead({ overview, details, isLive }: Snapshot & { isLive: boolean })
       <img src="icon.svg" alt="" width="36" height="36" />
       <div>
         <h1>
-          {visible(contractId)} <Badge tone={isLive ? 'plain' : 'bad'}>{state}</Badge>
+          {visible(contractId)} <Badge tone={tone}>{state}</Badge>
         </h1>
         <p>
           {role} {details?.names[publicKey]} <ShortKey of={publicKey} />
@@ -132,6 +155,7 @@ function App({ hash, warning }: { hash: string; warning: string | null }) {
         <WithChanges snapshot={snapshot}>
           {View === Network && <Verdict {...snapshot} />}
           <WaitingDeploys {...snapshot} />
+          {View === Network && <WaitingNodes {...snapshot} />}
           {(View === Network || View === Settings) && <PendingChanges {...snapshot} />}
           {View === Network && <Figures {...snapshot.overview} />}
           <View {...snapshot} />

@@ -105,8 +105,7 @@ export function Network(snapshot: Snapshot) {
   const [chosen, choose] = useState<string | null>(null)
   const [outcome, run] = useAction()
   const others = details?.peers.filter((peer) => !members.some(({ publicKey }) => publicKey === peer.publicKey)) ?? []
-  const waiting = others.filter(({ waitingSinceMs }) => waitingSinceMs !== undefined)
-  const refused = others.filter((peer) => !waiting.includes(peer))
+  const refused = others.filter(({ waitingSinceMs }) => waitingSinceMs === undefined)
   const connect = (address: string) =>
     run(() => request('v1/peers/connect', { body: { address } }).then(() => 'Connected.'))
   const nameOf = namerOf(details)
@@ -146,23 +145,6 @@ export function Network(snapshot: Snapshot) {
               empty="No observer is connected."
             />
           </Card>
-          {waiting.length > 0 && (
-            <Card title="Waiting to be admitted">
-              <Table
-                rows={waiting}
-                keyOf={keyOf}
-                columns={[
-                  ['Public key', ({ publicKey }) => publicKey, 'text'],
-                  ['Calls itself', ({ claimedName }) => visible(claimedName ?? '')],
-                  ['From', ({ address }) => visible(address ?? ''), 'wide']
-                ]}
-              />
-              <footer>
-                Anybody can knock under any name, so get the key from the node’s owner. On a validator, run “hp-p2p unl
-                add KEY” for a validator, or “hp-p2p peers admit KEY” for an observer.
-              </footer>
-            </Card>
-          )}
           {refused.length > 0 && (
             <Card title="Banned or not connected">
               <Table

@@ -1,5 +1,6 @@
 /** The console's Requests view: what users have asked and got, and a dialog with one request and its logged lines. */
 import { useState } from 'preact/hooks'
+import { STOP_REASONS } from '../../../base/model/stop.ts'
 import { formatBytes, formatCount } from '../../../base/util/format.ts'
 import { describeAwaited } from '../../admin-api/history-words.ts'
 import {
@@ -90,13 +91,21 @@ function Lines({ title, lines }: { title: string; lines: LoggedLine[] }) {
   )
 }
 
+/** The program refuses a request that has ended an earlier execution, and only that execution's failure says how. */
+function findEarlierFailure({ answer, ledger, user }: RequestRow, { failures }: Details) {
+  const isStopped = [STOP_REASONS.crash, STOP_REASONS.limit].some((words) => answer?.text.includes(words))
+  return isStopped ? failures.findLast(({ seq, reason }) => seq < ledger && reason.includes(user)) : undefined
+}
+
 function RequestDetails({ row, details }: { row: RequestRow; details: Details }) {
   const { time, user, isSigned, ledger, outcome, call, answer, logged, linesNotListed } = row
   const answerTitle = row.isAnswerShared ? 'Answer to several messages of this user' : 'Answer'
+  const earlier = findEarlierFailure(row, details)
   return (
     <>
       <Notice tone={TONES[outcome]} text={OUTCOME_WORDS[outcome]} />
       {['failed', 'retried', 'unknown'].includes(outcome) && <FailureOf seq={ledger} details={details} />}
+      {earlier && <Notice tone="bad" text={`The execution of ledger ${earlier.seq} failed: ${earlier.reason}.`} />}
       <Facts of={{ Time: time, User: isSigned ? user : `${user} (unsigned)`, Ledger: String(ledger) }} />
       <Text title="Call" of={call} />
       {answer !== null && <Text title={outcome === 'error' ? 'Error' : answerTitle} of={answer} />}

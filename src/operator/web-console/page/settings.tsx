@@ -18,7 +18,7 @@ function SettingDialog({ setting: { name, key, doc }, onClose }: { setting: Sett
         <Prose text={doc} />
       </p>
       <footer>
-        <Prompt label="New value" button="Review" pattern=" *[0-9]+ *" onSubmit={submit} />
+        <Prompt label="New value" button="Review" pattern=" *[0-9]{1,15} *" onSubmit={submit} />
       </footer>
     </Dialog>
   )

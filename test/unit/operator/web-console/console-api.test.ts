@@ -60,11 +60,13 @@ describe('a signed-in operator', () => {
     ]
     for (const approval of approvals) await ask('/v1/wishes', { wish: approval })
     await ask('/v1/peers/connect', { address: HOST })
+    await ask('/v1/peers/admit', { peer: KEY })
     await ask('/v1/peers/ban', { peer: KEY })
     await ask('/v1/peers/unban', { peer: KEY })
     expect(calls).toEqual([
       ...approvals.map((approval) => ['approve', { wish: approval }]),
       ['connectPeer', HOST],
+      ['admitGuest', KEY],
       ['banPeer', { peer: KEY }],
       ['unbanPeer', KEY]
     ])
@@ -95,6 +97,7 @@ describe('a signed-in operator', () => {
     ['name a folder as a program', '/deploys/review', { hash: './contract' }, 'must be a hash'],
     ["choose a backup's place", '/backup', { path: 'bin/hp-public/key' }, 'no such field'],
     ['search in no time zone', '/v1/ledgers/requests', { text: '12', timeZone: 'Mars' }, 'time zone'],
+    ['set a huge value', '/v1/wishes', { wish: { kind: 'set', name: 'roundtimeMs', value: 1e20 } }, 'whole number'],
     ['ban for years', '/v1/peers/ban', { peer: KEY, seconds: 300_000_000 }, 'seconds'],
     ['write the reason of a ban', '/v1/peers/ban', { peer: KEY, reason: 'it signed twice' }, 'reason']
   ])('cannot %s', async (_what, path, body, words) => {
