@@ -193,6 +193,11 @@ export class ContractRunner {
     await this.#probe()
   }
 
+  /** Brings `sandbox.failure` up to date. */
+  probeSandbox(): Promise<void> {
+    return this.#tools.sandbox.probeAgain()
+  }
+
   /** Keeps `diskBytes` up to date in the background until `stop`, which spares executions most counts of the files. */
   trackDisk(): void {
     this.#disk.start(this.#limits.stateBytes)

@@ -43,7 +43,7 @@ export function createAdminSource(node: NodeView, consoleLink: AdminSource['cons
     config: () => viewConfig(node),
     state: () => viewState(node),
     stateRoot: (root) => findStateRoot(node.ledgers, root),
-    doctor: () => examineNode(node, statusOf(node)),
+    doctor: () => examineNode(node, () => statusOf(node)),
     ledger: (ref) => showLedger(node.ledgers, ref),
     ledgers: (from, count) => listLedgers(node.ledgers, from, count),
     searchLedgers: (search) => searchLedgers(node.ledgers, search),

@@ -7,6 +7,7 @@ import { execFile } from 'node:child_process'
 import { statSync } from 'node:fs'
 import { promisify } from 'node:util'
 import { findInPath } from '../../base/util/executable.ts'
+import { errorCodeOf } from '../../base/util/thrown.ts'
 import { findRemedy } from '../errors.ts'
 import { adviseOnNamespaces } from './namespace-remedy.ts'
 import { CONTRACT_ID, CONTRACT_NAME } from './own-settings.ts'
@@ -78,6 +79,19 @@ export function namespaceArguments(bwrap: BwrapFacts, network: 'none' | 'host', 
     ...(method === 'direct' ? [] : ['--as-pid-1']),
     ...['--die-with-parent', '--new-session']
   ]
+}
+
+/** Starts a shell in new namespaces. Returns why that has failed, or null if it has worked or the machine was too busy. */
+export async function tryBwrap(bwrap: BwrapFacts, network: 'none' | 'host', mounts: string[]): Promise<string | null> {
+  const args = [...namespaceArguments(bwrap, network, 'direct'), ...mounts, '--', '/bin/sh', '-c', ':']
+  try {
+    await promisify(execFile)(bwrap.path, args, { timeout: VERSION_WAIT_MS, env: {} })
+    return null
+  } catch (error) {
+    const { code, stderr = '' } = error as { code?: unknown; stderr?: string }
+    if (typeof code === 'number') return `${bwrap.path}: ${explainFailure(stderr)}`
+    return ['ENOENT', 'EACCES'].includes(errorCodeOf(error) ?? '') ? `${bwrap.path} is gone, or cannot be run` : null
+  }
 }
 
 /** Quotes bwrap's error, and adds advice for known causes. */

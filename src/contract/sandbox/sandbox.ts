@@ -6,7 +6,7 @@ import { ContractError } from '../errors.ts'
 import type { ContractLimits } from '../limits.ts'
 import { type ControlGroup, taskLimit } from '../process/control-group.ts'
 import type { TempFiles } from '../temp-files.ts'
-import { type BwrapFacts, findBwrap } from './bwrap.ts'
+import { type BwrapFacts, findBwrap, tryBwrap } from './bwrap.ts'
 import { explainHidden } from './hidden.ts'
 import { type LaunchOptions, SandboxLaunch } from './launch.ts'
 import { buildLayout, checkLayout, checkSandboxPath, type Layout, type LayoutOptions } from './layout.ts'
@@ -41,7 +41,7 @@ export interface SandboxStart
 }
 
 /**
- * The bubblewrap sandbox of a node's contract. `probe` finds out once whether it works on this machine, by running it.
+ * The bubblewrap sandbox of a node's contract. `probe` finds out whether it works on this machine, by running it.
  * `prepare` then combines the file system layout, the namespaces and the seccomp filter for each start.
  */
 export class Sandbox {
@@ -50,6 +50,7 @@ export class Sandbox {
   readonly #filters = new Map<string, Uint8Array | null>()
   #reason: string | null = null
   #isActive = false
+  #failure: string | null = null
   readonly #canLimitTasks: boolean
   #system: string[] = []
   /** The entries of `sandboxpaths` that are shown. */
@@ -71,6 +72,7 @@ export class Sandbox {
   get fact(): SandboxFact {
     const { mode } = this.#config
     const fact = { mode, active: this.#isActive, reason: this.#reason, version: this.#bwrap?.version ?? null }
+    if (this.#failure !== null) return { ...fact, failure: this.#failure }
     return this.#isActive && this.#leftOut.length > 0 ? { ...fact, leftOut: this.#leftOut } : fact
   }
 
@@ -155,6 +157,12 @@ export class Sandbox {
     for (const problem of this.#leftOut) log.warn(problem)
     if (this.filter('rest') === null)
       log.warn('This machine\u2019s system calls are not known: the sandbox does not filter them.')
+  }
+
+  /** An update of the system can forbid new sandboxes under a running node. A contract may run during this test. */
+  async probeAgain(): Promise<void> {
+    if (this.#isActive && this.#bwrap !== null)
+      this.#failure = await tryBwrap(this.#bwrap, this.#config.network, this.#system)
   }
 
   #layout(start: SandboxStart): Layout {

@@ -27,6 +27,8 @@ export interface SandboxFact {
   version: string | null
   /** Why an active sandbox does not show some entries of `sandboxpaths`. */
   leftOut?: string[]
+  /** Why no new sandbox starts any more. It stays `active`, so no contract runs without it. */
+  failure?: string
 }
 
 /**

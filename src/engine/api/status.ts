@@ -151,7 +151,7 @@ export interface EngineObserver {
 
 export type ContractStatus = Pick<
   ContractRunner,
-  'sandbox' | 'capabilities' | 'diskBytes' | 'lacksWorld' | 'worldLack' | 'lateWrite' | 'lostWrite'
+  'sandbox' | 'probeSandbox' | 'capabilities' | 'diskBytes' | 'lacksWorld' | 'worldLack' | 'lateWrite' | 'lostWrite'
 >
 
 export interface PartyLineStatus {

@@ -24,6 +24,7 @@ export function markConsequences(checks: DoctorCheck[], isIsolated: boolean, spa
     checks.some(({ code, state }) => code === 'clock-wrong' && state === 'problem') &&
     checks.every(({ code, found }) => code !== 'webhook-failing' || /status 40[013]/.test(found))
   const isBanNamed = checks.some(({ code, advice }) => code === 'validator-not-voting' && advice?.includes('unban'))
+  const stopsContract = checks.some(({ code, breaks = [] }) => code === 'no-sandbox' && breaks.length > 0)
   const others = checks.filter(({ code }) => code === 'validator-not-voting').length
   const rules: [cause: Code, consequences: Code[]][] = [
     ['disk-low', ['disk-limit-near', 'no-room-for-reads']],
@@ -31,6 +32,7 @@ export function markConsequences(checks: DoctorCheck[], isIsolated: boolean, spa
     ['state-keeps-changing', ['state-changed', 'catching-up', 'not-voting', ...CALLS, ...QUORUM]],
     ['program-missing', [...CALLS, 'not-voting']],
     ['interpreter-missing', [...CALLS, 'results-differ', 'diverged', 'state-copying']],
+    ['no-sandbox', stopsContract ? [...CALLS, 'contract-fails', 'execution-failed', 'results-differ'] : []],
     ['contract-fails', [...CALLS, 'grant-missing']],
     ['requests-fail', ['reads-fail', 'execution-failed']],
     ['ledgers-lost', ['diverged', 'not-voting', 'reads-fail', ...QUORUM]],

@@ -22,7 +22,7 @@ import { examineLostFiles } from './lost-files.ts'
 import { examineMachine } from './machine.ts'
 import { explainIsolation, explainMissing } from './missing-peers.ts'
 import { examineNetwork } from './network.ts'
-import { examineProgram } from './program.ts'
+import { examineProgram, listBrokenByFailures } from './program.ts'
 import { examineMembers, examineSync, withRefusedReads } from './progress.ts'
 import { examineQuorum } from './quorum.ts'
 import { examineRisks } from './risks.ts'
@@ -64,7 +64,7 @@ export function runChecks(node: NodeView, status: NodeStatus, standstill = findS
     ...examineSavedKeys(node.config, node.integrations.list()),
     ...examineOutputs(node.engine.status.history),
     ...examineGaps(node.ledgers),
-    ...examineSurroundings(node.engine.status.contract),
+    ...examineSurroundings(node.engine.status.contract, listBrokenByFailures(node, status)),
     ...examineWarnings(node.config),
     ...recheckSecret(node.config),
     ...examineFileSystem(node.state.shortcomings),

@@ -63,7 +63,7 @@ function examineResults({ lastDifference }: NodeStatus, dir: string): DoctorChec
 }
 
 /** If the others agree without this node, it copies their results, and so still answers requests. */
-function listBrokenByFailures({ engine }: NodeView, { lastExecution, lastDifference }: NodeStatus): Duty[] {
+export function listBrokenByFailures({ engine }: NodeView, { lastExecution, lastDifference }: NodeStatus): Duty[] {
   const sinceSeq =
     engine.status.failureStreak?.firstSeq ?? (lastExecution?.status === 'failed' ? lastExecution.seq : null)
   if (sinceSeq === null) return []

@@ -24,8 +24,10 @@ import { examineDiskSpeed } from './machine.ts'
 import { isClaimed } from './network.ts'
 import { adviseOnRemovedNodejs, examineProgramFiles } from './program.ts'
 
-export async function examineNode(node: NodeView, status: NodeStatus): Promise<DoctorReport> {
+export async function examineNode(node: NodeView, readStatus: () => NodeStatus): Promise<DoctorReport> {
   const { dir } = node.config
+  await node.engine.status.contract.probeSandbox()
+  const status = readStatus()
   // `examineSecret` looks closer.
   const checks = runChecks(node, status).filter(({ code }) => code !== 'key-exposed')
   if (status.sync === 'forked') return { running: true, checks }

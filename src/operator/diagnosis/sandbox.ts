@@ -3,17 +3,40 @@
 import type { ProcessBound, SandboxFact } from '../../contract/index.ts'
 import { LATE_WRITE_REMEDY, LOST_WRITE_REMEDY } from '../../contract/run/late-write-warning.ts'
 import { RUN_UNCONFINED } from '../../contract/sandbox/types.ts'
-import type { ContractStatus } from '../../engine/api/status.ts'
-import type { DoctorCheck } from '../admin-api/index.ts'
+import type { ContractStatus, EngineStatus } from '../../engine/api/status.ts'
+import type { DoctorCheck, Duty } from '../admin-api/index.ts'
 import { check, raise } from './check.ts'
 
+/** Users can make executions fail at will, and each probe starts a process. */
+const PROBE_PAUSE_MS = 10_000
+
+/** Probes the sandbox again after a failed execution, and for as long as it is broken. */
+export class SandboxWatch {
+  readonly #status: Pick<EngineStatus, 'contract' | 'lastExecution'>
+  #probedSeq: number | undefined
+  #nextMs = 0
+
+  constructor(status: Pick<EngineStatus, 'contract' | 'lastExecution'>) {
+    this.#status = status
+  }
+
+  poll(): void {
+    const { contract, lastExecution } = this.#status
+    const hasFailed = lastExecution?.status === 'failed' && lastExecution.seq !== this.#probedSeq
+    if (performance.now() < this.#nextMs || (!hasFailed && contract.sandbox.failure === undefined)) return
+    this.#probedSeq = lastExecution?.seq
+    this.#nextMs = performance.now() + PROBE_PAUSE_MS
+    void contract.probeSandbox()
+  }
+}
+
 /** Reports how the contract is isolated, which features the machine lacks, and what an adapter cannot keep safe. */
-export function examineSurroundings(contract: ContractStatus): DoctorCheck[] {
+export function examineSurroundings(contract: ContractStatus, broken: Duty[] = []): DoctorCheck[] {
   const { sandbox, capabilities, worldLack, lateWrite, lostWrite } = contract
   const { processBound, portable } = capabilities
   return [
     ...(portable === null
-      ? [examineSandbox(sandbox), examineProcessBound(processBound)]
+      ? [examineSandbox(sandbox, broken), examineProcessBound(processBound)]
       : [examinePosixFallback(portable, sandbox)]),
     ...(worldLack ? [raise('no-agreed-world', worldLack.found, worldLack.remedy)] : []),
     ...(lateWrite ? [raise('late-save', lateWrite, LATE_WRITE_REMEDY)] : []),
@@ -30,7 +53,10 @@ function examinePosixFallback(lack: string, { mode }: SandboxFact): DoctorCheck 
   return raise('no-sandbox', lack, 'run only contracts that you trust here, and all others on Linux')
 }
 
-function examineSandbox({ mode, active, reason, version, leftOut }: SandboxFact): DoctorCheck {
+/** @param breaks what failed executions break on this node. A sandbox that already runs may still work. */
+function examineSandbox({ mode, active, reason, version, leftOut, failure }: SandboxFact, breaks: Duty[]): DoctorCheck {
+  if (failure !== undefined)
+    return raise('no-sandbox', `no new sandbox starts: ${failure}`, null, { state: 'problem', breaks })
   if (leftOut !== undefined) return raise('sandbox-path-ignored', leftOut.join('; '))
   if (active) return check('sandbox', 'ok', `bubblewrap ${version ?? ''}`.trim())
   if (mode === 'off') {
