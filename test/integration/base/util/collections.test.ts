@@ -139,7 +139,7 @@ it('evicts from a bounded map as from a plain list, through many evictions and p
   }
 })
 
-test('a BoundedMap keeps its bound under getOrInsert and getOrInsertComputed', () => {
+it('a BoundedMap keeps its bound under getOrInsert and getOrInsertComputed', () => {
   const map = new BoundedMap<string, number>(2)
   expect(map.getOrInsert('a', 1)).toBe(1)
   expect(map.getOrInsertComputed('bb', (key) => key.length)).toBe(2)
