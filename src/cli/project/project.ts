@@ -66,7 +66,7 @@ export class Project {
       this.#outputs.record(this.#lastBin, this.#bin.written, performance.now() - startMs)
       const beside = this.#sources.endBuild()
       if (beside.length > 0)
-        show(printable(`the build itself writes ${listSome(beside)}: changes there do not start another build`))
+        show(printable(`the build itself writes ${listSome(beside)}: only a change between builds starts another`))
     }
     const workDir = join(this.workDir, 'build')
     try {

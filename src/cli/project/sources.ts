@@ -5,8 +5,11 @@ import { Fingerprint, findChanged, type Snapshot } from './fingerprint.ts'
 const NOT_SOURCES = ['bin', 'client', 'node_modules', 'public', 'target']
 /** Editors, version control and interpreters write these beside the sources. */
 const LITTER = /^[.#]|~$|\.log$|^__pycache__$/
-/** How often a build is repeated for files that change under it: for any file, and for one that the author edits. */
-const REPEATS = { unknown: 1, edited: 4 }
+/**
+ * How often a build is repeated for files that change under it: for any file, and for one that the author edits.
+ * A first build may write a lock file, so one repetition would take an edit during the second for an output.
+ */
+const REPEATS = { unknown: 2, edited: 4 }
 
 /**
  * Decides when `hp-p2p dev` must rebuild a project. A build may write files beside the sources, and must not trigger

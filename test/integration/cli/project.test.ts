@@ -68,11 +68,11 @@ it('a build that writes into its project comes to rest, and a failed build is re
 
 it.each([
   ['a dated file', 'mkdir -p build; echo $$ > build/stamp', 1],
-  ['a new name each time', 'echo > out-$$', 2],
+  ['a new name each time', 'echo > out-$$', 3],
   ['a stamp into the edited file', 'echo $$ >> source', 5]
 ])('a build that writes %s does not start itself for ever', async (_, script, buildsPerEdit) => {
   const { dir, shown, settle } = await createProject(script)
-  expect(await settle()).toBe(2)
+  expect(await settle()).toBe(3)
   expect(shown).toEqual([expect.stringMatching(/^the build itself writes /)])
   await writeFile(join(dir, 'source'), 'edited')
   expect(await settle()).toBe(buildsPerEdit)
@@ -84,6 +84,16 @@ it('an edit that is saved during a build is built', async () => {
   await writeFile(join(dir, '.saved'), 'second')
   await settle()
   expect(await readFile(project.program.sourceOf('bin/program'), 'utf8')).toBe('second')
+})
+
+it('a file that is saved during the build after the one that wrote a lock file is built, and is no output', async () => {
+  const save = 'if [ ! -e lock ]; then touch lock; elif [ -e .saved ]; then mv .saved trial; fi'
+  const { dir, project, shown, settle } = await createProject(`cp trial bin/program; ${save}`)
+  await writeFile(join(dir, 'trial'), 'first')
+  await writeFile(join(dir, '.saved'), 'second')
+  await settle()
+  expect(await readFile(project.program.sourceOf('bin/program'), 'utf8')).toBe('second')
+  expect(shown).toEqual([])
 })
 
 it("takes nothing of another's build while it runs, and builds itself if that leaves other files", async () => {
