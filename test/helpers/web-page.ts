@@ -31,7 +31,7 @@ export async function confirm(within: Page | Locator, name: string): Promise<voi
   await button(within, name).last().press('Enter')
   await within.getByRole('button', { name: 'Yes' }).press('Enter')
 }
-export const see = (page: Page, text: string | RegExp) => page.getByText(text).first().waitFor()
+export const see = (within: Page | Locator, text: string | RegExp) => within.getByText(text).first().waitFor()
 export const goTo = (page: Page, name: string) => page.getByRole('link', { name, exact: true }).click()
 export const find = (pattern: RegExp, text: string) =>
   pattern.exec(text)?.[1] ?? expect.fail(`no ${pattern} in ${text}`)

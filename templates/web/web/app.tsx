@@ -1,11 +1,11 @@
 /** The frame around every page: the menu, signing in, and what has become of a late action. */
-import { type ComponentType, useEffect, useRef, useState, useSyncExternalStore } from 'react'
+import { type ComponentType, useEffect, useRef, useSyncExternalStore } from 'react'
 import { createRoot } from 'react-dom/client'
 import { parseLink } from '../src/links.ts'
 import { Account } from './account.tsx'
-import { useLive } from './live.ts'
+import { CANNOT_LOAD, useLive } from './live.ts'
 import { Members } from './members.tsx'
-import { keyPair, NO_ANSWER, PATIENCE_MS } from './network.ts'
+import { keyPair, NO_ANSWER } from './network.ts'
 import { NewLinks } from './new-links.tsx'
 import { OfflineSignOut } from './offline.tsx'
 import { hashOf, type PageProps, parseHash } from './page.ts'
@@ -56,22 +56,6 @@ function KeyWarning({ organization }: { organization: string }) {
   )
 }
 
-/** A node may take the connection, and then fail before it has said who is signed in. */
-function Loading({ hasProblem }: { hasProblem: boolean }) {
-  const [isLate, setLate] = useState(false)
-  useEffect(() => {
-    const timer = setTimeout(setLate, PATIENCE_MS, true)
-    return () => clearTimeout(timer)
-  }, [])
-  if (!isLate && !hasProblem) return <p aria-busy>Loading…</p>
-  return (
-    <>
-      {!hasProblem && <Problem>{NO_ANSWER}</Problem>}
-      <OfflineSignOut user={keyPair} />
-    </>
-  )
-}
-
 function App({ pages }: { pages: Pages }) {
   const { value: session, problem } = useLive('session', undefined, { topics: [] })
   const hash = useSyncExternalStore(onHashChange, () => location.hash)
@@ -83,7 +67,8 @@ function App({ pages }: { pages: Pages }) {
   const isLink = hash.startsWith('#join')
 
   function content() {
-    if (session === undefined) return <Loading hasProblem={problem !== undefined} />
+    // A node may take the connection, and then fail before it has said who is signed in.
+    if (session === undefined) return problem ? <OfflineSignOut user={keyPair} /> : <p aria-busy>Loading…</p>
     if (me && current) {
       const [name, Page] = current
       return (
@@ -134,7 +119,7 @@ function App({ pages }: { pages: Pages }) {
       </header>
       <main className="container">
         <Progress />
-        <Problem>{problem}</Problem>
+        <Problem>{problem === CANNOT_LOAD ? NO_ANSWER : problem}</Problem>
         {content()}
       </main>
     </>

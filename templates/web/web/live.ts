@@ -3,7 +3,7 @@ import { HotPocketClientError, type ListRow, type LiveListOptions } from 'hp-p2p
 import { useEffect, useId, useState, useSyncExternalStore } from 'react'
 import { type Answer, type Arguments, message, type Name } from '../src/api.ts'
 import type { Page } from '../src/lists.ts'
-import { client } from './network.ts'
+import { client, PATIENCE_MS } from './network.ts'
 import { checkVersion, onDeploy } from './outdated.ts'
 import { settings } from './settings.ts'
 
@@ -12,7 +12,23 @@ const ACCOUNT = 'account'
 /** A changed filter waits this long for the next keystroke. */
 const TYPING_MS = 150
 
-const isOutage = (error?: Error) => error instanceof HotPocketClientError && /^(busy|closed|timeout)$/.test(error.code)
+export const CANNOT_LOAD = 'This cannot be loaded now. This page keeps trying.'
+
+export const isOutage = (error: unknown) =>
+  error instanceof HotPocketClientError && /^(busy|closed|timeout)$/.test(error.code)
+
+/** True once the page has waited too long for the same thing. The client itself gives up only much later. */
+export function useOverdue(awaited: string | number | undefined): boolean {
+  const [overdue, setOverdue] = useState<typeof awaited>()
+  useEffect(() => {
+    const timer = awaited === undefined ? undefined : setTimeout(setOverdue, PATIENCE_MS, awaited)
+    return () => {
+      clearTimeout(timer)
+      setOverdue(undefined)
+    }
+  }, [awaited])
+  return awaited !== undefined && overdue === awaited
+}
 
 function explain(error: Error | undefined): string | undefined {
   if (!(error instanceof HotPocketClientError)) return error?.message
@@ -107,9 +123,10 @@ export function useList<N extends ListName>(name: N, options: ListOptions<N> = {
     }
   }, [chosen, keptRows])
   useEffect(() => () => noteStale(keptRows, null), [keptRows])
-  if (shown.name !== name) return { isLoading: true }
+  const delay = useOverdue(shown.chosen === wanted ? undefined : wanted) ? CANNOT_LOAD : undefined
+  if (shown.name !== name) return { problem: delay, isLoading: true }
   const { rows, showMore, problem = mismatch } = shown
-  return shown.chosen === wanted ? { rows, showMore, problem } : { rows, problem, isLoading: true }
+  return shown.chosen === wanted ? { rows, showMore, problem } : { rows, problem: delay ?? problem, isLoading: true }
 }
 
 interface Live<Value> {
@@ -143,5 +160,6 @@ export function useLive<N extends Name>(
       noteStale(value, null)
     }
   }, [read, topics])
-  return live
+  const isAnswered = live.value !== undefined || live.problem !== undefined
+  return useOverdue(isAnswered ? undefined : read) ? { problem: CANNOT_LOAD } : live
 }

@@ -108,7 +108,7 @@ export function Members({ me }: PageProps) {
       </article>
       <article>
         <h2>Invite a member</h2>
-        <Form button="Invite" run={invite}>
+        <Form button="Invite" action={({ name }) => `Invite ${name}`} run={invite}>
           <MemberFields />
           <p>
             <small>A viewer reads, an editor also makes changes, and an administrator also manages members.</small>
@@ -117,7 +117,7 @@ export function Members({ me }: PageProps) {
       </article>
       <article>
         <h2>Add a program</h2>
-        <Form button="Add program" run={addProgram}>
+        <Form button="Add program" action={({ name }) => `Add ${name}`} run={addProgram}>
           <MemberFields />
           <label>
             Public key
@@ -131,7 +131,7 @@ export function Members({ me }: PageProps) {
       </article>
       {chosen && (
         <Dialog title={chosen.name} onClose={() => choose(null)}>
-          <Form isEdit button="Save" run={(fields) => change(chosen.id, fields)}>
+          <Form isEdit button="Save" action={`Change ${chosen.name}`} run={(fields) => change(chosen.id, fields)}>
             <MemberFields name={chosen.name} role={chosen.role} />
           </Form>
           <hr />
@@ -143,6 +143,7 @@ export function Members({ me }: PageProps) {
             <Form
               quiet
               button="New link"
+              action={`New link for ${chosen.name}`}
               ask={`${chosen.name} is signed out everywhere, and an earlier link stops working. Sealed files must be shared with the new key.`}
               run={() => newLink(chosen.id)}
             >
@@ -153,6 +154,7 @@ export function Members({ me }: PageProps) {
           <Form
             quiet
             button="Remove"
+            action={`Remove ${chosen.name}`}
             ask={`This removes ${chosen.name} for good.`}
             run={() => api.request('removeMember', chosen.id)}
           />

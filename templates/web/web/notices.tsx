@@ -14,7 +14,11 @@ export function Notices({ me }: PageProps) {
       <Problem>{problem}</Problem>
       {isEditor && (
         <article>
-          <Form button="Post" run={({ title = '', body = '' }) => api.request('post', { title, body })}>
+          <Form
+            button="Post"
+            action={({ title }) => `Post "${title}"`}
+            run={({ title = '', body = '' }) => api.request('post', { title, body })}
+          >
             <label>
               Title <input name="title" maxLength={200} autoComplete="off" required />
             </label>
@@ -38,6 +42,7 @@ export function Notices({ me }: PageProps) {
             <Form
               quiet
               button="Withdraw"
+              action={`Withdraw "${title}"`}
               ask={`This deletes the notice "${title}" for everybody.`}
               run={() => api.request('withdraw', id)}
             />

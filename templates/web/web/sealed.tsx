@@ -1,7 +1,7 @@
 /** Attaches, opens and shares a sealed file. src/sealed.ts is the contract's side. */
 import { seal, share, unseal } from 'hp-p2p/seal'
 import type { Sealed } from '../src/sealed.ts'
-import { upload } from './actions.ts'
+import { inquire, upload } from './actions.ts'
 import { keyPair } from './network.ts'
 import { Download, Form, type OnProgress, save } from './parts.tsx'
 
@@ -28,7 +28,7 @@ export function SealedFile({ label, name, file, canAttach, calls }: SealedFilePr
   const noun = label.toLowerCase()
 
   async function askReaders() {
-    const readers = await calls.readers()
+    const readers = await inquire(calls.readers)
     if (readers.version !== version) throw new Error('The file has changed meanwhile. Look at it again.')
     return readers
   }
@@ -61,6 +61,7 @@ export function SealedFile({ label, name, file, canAttach, calls }: SealedFilePr
         {isReader && (
           <Download
             button={`Open ${noun}`}
+            action={`Open ${name}`}
             read={calls.download}
             onFile={async (sealed) => save(name, await unseal(sealed, keyPair, { shares }))}
           />
@@ -68,6 +69,7 @@ export function SealedFile({ label, name, file, canAttach, calls }: SealedFilePr
         {isReader && waiting.length > 0 && (
           <Download
             button="Share"
+            action={`Share ${name}`}
             ask={`${names} can then open the ${noun}. This cannot be undone.`}
             read={calls.download}
             onFile={shareWithWaiting}
@@ -79,6 +81,7 @@ export function SealedFile({ label, name, file, canAttach, calls }: SealedFilePr
         <Form
           quiet
           button={file ? 'Replace' : 'Attach'}
+          action={(fields) => (file ? `Replace the ${noun} with "${fields.file}"` : `Attach "${fields.file}"`)}
           ask={file && `This deletes version ${version} of the ${noun}.`}
           run={(_, data, onProgress) => attach(data.get('file') as File, onProgress)}
         >

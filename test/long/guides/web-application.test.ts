@@ -80,7 +80,7 @@ async function tryHalt(page: Page, pid: number): Promise<void> {
     await order(page, 'Springs')
     await see(page, 'Please wait until')
   })
-  await see(page, 'Your last action has been carried out')
+  await see(page, 'Order "Springs": This has been carried out')
   await order(page, 'Last')
   await page.getByRole('heading', { name: 'Last' }).waitFor()
   expect(await page.getByRole('heading', { name: 'Springs' }).count()).toBe(1)

@@ -85,7 +85,11 @@ async function post(page: Page, title: string): Promise<void> {
   await click(page, 'Post')
 }
 
+const choose = (row: Locator, name: string) =>
+  row.getByLabel('Terms', { exact: true }).setInputFiles({ name, mimeType: 'application/pdf', buffer: randomBytes(9) })
+
 async function place(page: Page, item: string): Promise<Locator> {
+  await page.getByLabel('Supplier').selectOption('South')
   await order(page, item)
   await rowOf(page, item).waitFor()
   await isIdle(page)
@@ -97,7 +101,7 @@ describe('the web template behind Caddy, with host names', SUITE, () => {
   let [nora, sam, cleo] = [] as unknown as [Page, Page, Page]
   let device: () => Promise<Page>
   let southLink: string
-  let southPid: number
+  let [northPid, southPid] = [0, 0]
 
   beforeAll(async () => {
     const reader = await startReader()
@@ -107,11 +111,14 @@ describe('the web template behind Caddy, with host names', SUITE, () => {
     await type('hp-p2p new ../node --binary .')
     await type(`HP_P2P_CFG_PUBPROXIES='["127.0.0.1"]' hp-p2p run ../node`, 'the node runs as validator')
     await addValidators(reader, ['south'])
+    northPid = (await readNodePid(path('../node'))) as number
     southPid = (await readNodePid(path('../south/node'))) as number
     const port = await findFreePort()
     const [north, south] = [`https://north.orders.localhost:${port}`, `https://south.orders.localhost:${port}`]
-    await startCaddy({ [north]: base, [south]: base + 10 })
-    const links = linksIn(await type(`npm run deployment -- add North=${north} South=${south}`))
+    // This firm is only a second supplier.
+    const east = `https://east.orders.localhost:${port}`
+    await startCaddy({ [north]: base, [south]: base + 10, [east]: base + 10 })
+    const links = linksIn(await type(`npm run deployment -- add North=${north} South=${south} East=${east}`))
     const hash = find(/program (\w{64})/, (await type('hp-p2p deploy ../node .'))())
     await type(`hp-p2p deploy node ${hash} --wait`, 'in force', 'south')
     for (const each of [base, base + 10]) await waitForServed(each, south, '/')
@@ -211,6 +218,22 @@ describe('the web template behind Caddy, with host names', SUITE, () => {
     await picture(cleo, 'long-name')
   })
 
+  it("leaves a colleague's change of a field that was only touched", async () => {
+    await invite(nora, 'Uma', 'editor')
+    for (const page of [nora, cleo]) {
+      await goTo(page, 'Members')
+      await click(page, 'Manage Uma')
+    }
+    const name = nora.getByRole('dialog').getByLabel('Name')
+    for (const key of ['End', 'x', 'Backspace']) await name.press(key)
+    await nora.getByRole('dialog').getByLabel('Role').selectOption('viewer')
+    await cleo.getByRole('dialog').getByLabel('Name').fill('Ulla')
+    await click(cleo, 'Save')
+    await nora.getByRole('dialog', { name: 'Ulla' }).waitFor()
+    await click(nora, 'Save')
+    await cleo.getByRole('row', { name: 'Ulla Viewer' }).waitFor()
+  })
+
   it('takes no second tap on a button that has moved under the finger', async () => {
     await nora.setViewportSize(PHONE)
     await goTo(nora, 'Notices')
@@ -279,6 +302,82 @@ describe('the web template behind Caddy, with host names', SUITE, () => {
     expect(await nora.getByLabel('Search').inputValue()).toBe('bolts')
   })
 
+  it('finds an order by its number, shows one that is placed during a search, and keeps the supplier', async () => {
+    await nora.getByLabel('Search').fill('2')
+    await expect.poll(() => nora.locator('h2').allInnerTexts(), WAIT).toEqual(['Nuts'])
+    const supplier = nora.getByLabel('Supplier')
+    await supplier.selectOption('East')
+    await order(nora, 'Pins')
+    await rowOf(nora, 'Pins').waitFor()
+    await isIdle(nora)
+    expect([await supplier.inputValue(), await nora.getByLabel('Item').inputValue()]).toEqual(['East', ''])
+  })
+
+  it('has targets of 44 pixels on a phone', async () => {
+    await nora.setViewportSize(PHONE)
+    const small = await nora
+      .locator('button, input, select, nav a, h2 a')
+      .evaluateAll((all) => all.filter((one) => one.getBoundingClientRect().height < 44).map((one) => one.outerHTML))
+    expect(small).toEqual([])
+    await picture(nora, 'orders-targets')
+    await nora.setViewportSize(DESKTOP)
+  })
+
+  it('says that a file was not replaced, although an approval has removed the form', async () => {
+    const row = await place(nora, 'Screws')
+    await attach(row)
+    await goTo(cleo, 'Orders')
+    await see(rowOf(sam, 'Screws'), 'Open terms')
+    await choose(rowOf(cleo, 'Screws'), 'asked.pdf')
+    await button(rowOf(cleo, 'Screws'), 'Replace').press('Enter')
+    await see(cleo, 'This deletes version 1')
+
+    // The upload stands still where it reads its first piece.
+    await nora.evaluate(`{
+      const { slice } = Blob.prototype
+      const held = new Promise((done) => (window.goOn = done))
+      Blob.prototype.slice = function (...range) {
+        if (!window.isUploading?.()) return slice.apply(this, range)
+        Blob.prototype.slice = slice
+        window.isHeld = true
+        return { arrayBuffer: () => held.then(() => slice.apply(this, range).arrayBuffer()) }
+      }
+      window.isUploading = () => !dispatchEvent(new Event('beforeunload', { cancelable: true }))
+    }`)
+    await isIdle(nora)
+    await choose(row, 'new.pdf')
+    await confirm(row, 'Replace')
+    await expect.poll(() => nora.evaluate('window.isHeld'), WAIT).toBe(true)
+    await confirm(rowOf(sam, 'Screws'), 'Approve')
+    await button(row, 'Replace').waitFor({ state: 'detached' })
+    await nora.evaluate('goOn()')
+    await see(nora, 'Replace the terms with "new.pdf": This was not carried out. This order is approved.')
+    await picture(nora, 'not-replaced')
+    await see(cleo, 'Replace the terms with "asked.pdf": This was not carried out')
+    await goTo(cleo, 'Notices')
+  })
+
+  it('says what was posted during a halt, and keeps that out of the next question', async () => {
+    await goTo(nora, 'Notices')
+    const withdraw = rowOf(nora, 'Third').getByRole('button')
+    await duringHalt(southPid, async () => {
+      await post(nora, 'Tpyo')
+      await see(nora, 'Waiting for the network')
+      await nora.getByLabel('Title').fill('Typo')
+      await withdraw.press('Enter')
+      await nora.getByRole('button', { name: 'Yes' }).press('Enter')
+      await see(nora, 'Please wait until')
+    })
+    await see(nora, 'Post "Tpyo": This has been carried out')
+    await see(nora.getByRole('form', { name: 'Post' }), 'Post "Tpyo": This was sent as it stood')
+    expect(await nora.getByText('Please wait').count()).toBe(0)
+    await picture(nora, 'posted')
+    await withdraw.press('Enter')
+    await see(nora, 'deletes the notice "Third"')
+    expect(await nora.getByRole('dialog').innerText()).not.toContain('carried out')
+    await nora.keyboard.press('Escape')
+  })
+
   it('keeps typed text and a new link through a halt, and shows one short notice', async () => {
     await cleo.setViewportSize(PHONE)
     await goTo(nora, 'Members')
@@ -311,5 +410,23 @@ describe('the web template behind Caddy, with host names', SUITE, () => {
     await see(slower, 'has been used')
     await slower.goto(new URL(link).origin)
     await see(slower, 'you have no account yet')
+  })
+
+  it('says that a file and a list cannot be loaded without its own node and a quorum', async () => {
+    await goTo(nora, 'Orders')
+    const row = rowOf(nora, 'Screws')
+    await button(row, 'Open terms').waitFor()
+    // The client itself would wait for a minute.
+    const soon = { timeout: 30_000 }
+    await duringHalt(northPid, async () => {
+      await button(row, 'Open terms').click()
+      await row.getByText('This cannot be loaded now').waitFor(soon)
+      await goTo(nora, 'Notices')
+      await row.waitFor({ state: 'detached' })
+      await nora.getByText('This cannot be loaded now').waitFor(soon)
+      await picture(nora, 'cannot-load')
+    })
+    await rowOf(nora, 'Late').waitFor()
+    expect(await nora.getByRole('alert').allInnerTexts()).toEqual([])
   })
 })

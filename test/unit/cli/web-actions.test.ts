@@ -10,8 +10,10 @@ import { HotPocketClientError } from '../../../src/client/errors.ts'
 type Send = (options: { onTicket(ticket: string): void }) => Promise<unknown>
 interface Actions {
   act(send: Send): Promise<unknown>
-  runAction(run: () => unknown): Promise<void>
-  useProgress(): { isWaiting: boolean; outcome?: { isDone: boolean } }
+  upload(file: unknown, message: string): Promise<unknown>
+  inquire(request: () => Promise<unknown>): Promise<unknown>
+  runAction(run: () => unknown, name?: string): Promise<void>
+  useProgress(): { isWaiting: boolean; outcomes: { isDone: boolean; text: string }[] }
 }
 
 const [CODE] = buildSync({
@@ -29,6 +31,11 @@ function startBrowser() {
   const tabs: EventTarget[] = []
   let answer = (): void => {}
   const answered = new Promise<void>((resolve) => (answer = resolve))
+  let advance = (): void => {}
+  function upload(_file: unknown, _message: string, { onProgress }: { onProgress(): void }): Promise<void> {
+    advance = onProgress
+    return answered
+  }
   function open() {
     const tab = new EventTarget()
     tabs.push(tab)
@@ -44,7 +51,7 @@ function startBrowser() {
       HotPocketClientError,
       refuseIfOutdated: async () => {},
       useSyncExternalStore: (_: unknown, get: () => unknown) => get(),
-      client: { publicKey: 'ada', outcome: () => answered }
+      client: { publicKey: 'ada', outcome: () => answered, upload }
     }
     const module = { exports: {} as Actions }
     const globals = { localStorage, setTimeout, clearTimeout, addEventListener: tab.addEventListener.bind(tab) }
@@ -56,19 +63,20 @@ function startBrowser() {
     onTicket('ticket')
     return answered
   }
-  return { open, answer, answered, send }
+  return { open, answer, answered, send, advance: () => advance() }
 }
 
 it('a tab that is open already takes no action while that of another is late', async () => {
   const { open, answer, send } = startBrowser()
   const [first, second] = [open(), open()]
-  const acting = first.runAction(() => first.act(send))
+  const acting = first.runAction(() => first.act(send), 'Post "a/b"')
   await vi.runAllTimersAsync()
   await expect(second.act(async () => {})).rejects.toThrow('Please wait')
   answer()
   await acting
   await vi.runAllTimersAsync()
-  expect(second.useProgress()).toMatchObject({ isWaiting: false, outcome: { isDone: true } })
+  const outcomes = [{ isDone: true, text: 'Post "a/b": This has been carried out.' }]
+  for (const tab of [first, second]) expect(tab.useProgress()).toMatchObject({ isWaiting: false, outcomes })
 })
 
 it('asks before the page is left with a late action that has no ticket yet', async () => {
@@ -101,11 +109,11 @@ it('calls an action of several steps carried out only when its code has ended', 
   expect(tab.mayLeave()).toBe(false)
   answer()
   await vi.runAllTimersAsync()
-  expect(tab.useProgress().outcome).toBeUndefined()
-  expect(other.useProgress().outcome).toMatchObject({ isDone: false, text: expect.stringContaining('one step') })
+  expect(tab.useProgress().outcomes).toEqual([])
+  expect(other.useProgress().outcomes).toMatchObject([{ isDone: false, text: expect.stringContaining('one step') }])
   goOn()
   await acting
-  expect(tab.useProgress().outcome).toMatchObject({ isDone: true })
+  expect(tab.useProgress().outcomes).toMatchObject([{ isDone: true }])
 })
 
 it('says that a part has run if a later step fails', async () => {
@@ -115,4 +123,31 @@ it('says that a part has run if a later step fails', async () => {
     await tab.act(() => Promise.reject(new HotPocketClientError('no_effect', '')))
   })
   await expect(acting).rejects.toThrow('Only a part of this action was carried out')
+})
+
+it('does not count an inquiry as a part that has run', async () => {
+  const tab = startBrowser().open()
+  const acting = tab.runAction(async () => {
+    await tab.inquire(() => tab.act(async () => {}))
+    await tab.act(() => Promise.reject(new HotPocketClientError('contract_error', 'This order is approved.')))
+  })
+  await expect(acting).rejects.toThrow(/^This order is approved/)
+})
+
+it('calls an upload late only while it stands still, and asks before the page is left during it', async () => {
+  const { open, answer, advance } = startBrowser()
+  const tab = open()
+  const acting = tab.runAction(() => tab.upload(null, 'attach 1'))
+  for (let piece = 0; piece < 6; piece++) {
+    await vi.advanceTimersByTimeAsync(5000)
+    expect([tab.useProgress().isWaiting, tab.mayLeave()]).toEqual([false, false])
+    advance()
+  }
+  await vi.runAllTimersAsync()
+  expect(tab.useProgress().isWaiting).toBe(true)
+  advance()
+  expect(tab.useProgress().isWaiting).toBe(false)
+  answer()
+  await acting
+  expect(tab.mayLeave()).toBe(true)
 })
