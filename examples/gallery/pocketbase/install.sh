@@ -4,9 +4,7 @@ set -eu
 [ -e .installed ] && exit
 mkdir -p bin state
 
-# With the encoding/json of Go 1.27, this version overflows its stack at the first login.
-export GOEXPERIMENT=nojsonv2
-CGO_ENABLED=0 GOBIN="$PWD/bin" go install -trimpath -ldflags '-s -w' github.com/pocketbase/pocketbase/examples/base@v0.36.8
+CGO_ENABLED=0 GOBIN="$PWD/bin" go install -trimpath -ldflags '-s -w' github.com/pocketbase/pocketbase/examples/base@v0.40.4
 mv bin/base bin/pocketbase
 
 # By default, it logs requests to a database, under ids from Go's math/rand, which differ between nodes. This turns that off.
@@ -16,6 +14,14 @@ migrate((app) => {
   const settings = app.settings()
   settings.logs.maxDays = 0
   app.save(settings)
+})
+END
+# By default, anybody may create an account in the collection "users". Without a rule, only a superuser may.
+cat >state/pb_migrations/2_no_sign_up.js <<'END'
+migrate((app) => {
+  const users = app.findCollectionByNameOrId('users')
+  users.createRule = null
+  app.save(users)
 })
 END
 bin/pocketbase migrate up --dir state/pb_data

@@ -21,6 +21,12 @@ export const pocketbase: Visit = {
   },
   write: (browser, text) => browser.send('POST', RECORDS, 200, { json: { text } }),
   list: async (browser) => (await browser.get(`${RECORDS}?perPage=500`)).text,
+  forbidden: {
+    'sign up': (browser) => {
+      const json = { email: 'eve@example.org', password: 'a stranger', passwordConfirm: 'a stranger' }
+      return browser.send('POST', '/api/collections/users/records', 200, { json })
+    }
+  },
   file: {
     async upload(browser, bytes) {
       const answer = await browser.send('POST', RECORDS, 200, { body: formWith('file', 'file.bin', bytes) })
