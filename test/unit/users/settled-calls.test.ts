@@ -6,7 +6,7 @@ import { toConditions } from '../../../src/operator/diagnosis/check.ts'
 import { examineCalls } from '../../../src/operator/diagnosis/failing-calls.ts'
 import { Refusal } from '../../../src/sdk/node/api.ts'
 import { encode } from '../../../src/sdk/node/framing.ts'
-import { SettledCalls } from '../../../src/users/server/settled-calls.ts'
+import { SettledCalls } from '../../../src/users/server/service/settled-calls.ts'
 
 const CRASH = new Refusal('the contract failed on this request')
 

@@ -18,9 +18,9 @@ import {
 } from '../../index.ts'
 import { UserConditions } from '../conditions.ts'
 import { RecentCalls } from '../recent-calls.ts'
-import { SettledCalls } from '../settled-calls.ts'
 import type { UserServerOptions } from '../types.ts'
 import type { UserServer } from '../user-server.ts'
+import { SettledCalls } from './settled-calls.ts'
 
 const SIGNED_ONLY =
   'this network takes only signed inputs, because it was founded with `unsignedinputs` off: sign your requests, or found a network with `--unsignedinputs on`'

@@ -6,11 +6,11 @@
  * only failures in a row count, which any user's success ends, and they are never confirmed. `RecentCalls` does that.
  */
 
-import { CLOCK_KEY } from '../../base/model/jobs.ts'
-import { workOf } from '../../base/model/retry.ts'
-import type { Settlement } from '../../engine/api/data.ts'
-import type { AgreedChain } from '../../engine/api/engine.ts'
-import { type CallEnd, type CallFailures, FAILURES_MIN, judgeAnswer, RECENT_CALLS_MS, STREAK } from './recent-calls.ts'
+import { CLOCK_KEY } from '../../../base/model/jobs.ts'
+import { workOf } from '../../../base/model/retry.ts'
+import type { Settlement } from '../../../engine/api/data.ts'
+import type { AgreedChain } from '../../../engine/api/engine.ts'
+import { type CallEnd, type CallFailures, FAILURES_MIN, judgeAnswer, RECENT_CALLS_MS, STREAK } from '../recent-calls.ts'
 
 /** Each sender of a ledger counts once, by its first answer. */
 function* endsOf(settlement: Settlement): Generator<CallEnd> {
