@@ -62,11 +62,11 @@ function addFiles(nodeDir: string, count: number): void {
 async function loadBuild(checkout: string | undefined) {
   const own = { prepareContract, openNetwork, main: MAIN }
   if (checkout === undefined) return own
-  const load = (name: string): Promise<Partial<typeof own>> => import(join(checkout, 'src/cli/devnet', name))
+  const load = (name: string): Promise<Partial<typeof own>> => import(join(checkout, 'dist/cli/devnet', name))
   return {
     ...own,
-    ...(await load('contract.ts')),
-    ...(await load('network.ts')),
+    ...(await load('contract.js')),
+    ...(await load('network.js')),
     main: join(checkout, 'dist/cli/bin.cjs')
   }
 }

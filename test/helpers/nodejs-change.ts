@@ -118,7 +118,8 @@ export async function withNetwork(
   const project = typeof files === 'string' ? files : writeTree(join(base, 'project'), files)
   const basePort = await findFreeRow(NODES * 10)
   const dir = join(base, 'network')
-  const args = ['devnet', '--dir', dir, '--contract', project, '--base-port', `${basePort}`, '--once']
+  const args = ['devnet', '--dir', dir, '--contract', project, '--base-port', `${basePort}`]
+  // With an empty pipe, the command ends as soon as the network runs.
   const founded = await runCli(args, 300_000, '', nodejs, main)
   expect(founded.code, founded.stderr).toBe(0)
   const nodeDirs = Array.from({ length: NODES }, (_, index) => join(dir, `node${index + 1}`))

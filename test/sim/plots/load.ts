@@ -21,8 +21,8 @@ export function loadPlotter(replacements: readonly Replacement[] = [], sources =
   const plugin: Plugin = {
     name: 'plots',
     setup({ onResolve, onLoad }) {
-      onResolve({ filter: /^\.\/time\.ts$/ }, ({ importer }) => (importer.includes('scenes') ? { path: TIME } : null))
-      onResolve({ filter: /^\.\/keys\.ts$/ }, ({ importer }) =>
+      onResolve({ filter: /^\.\/time\.[jt]s$/ }, ({ importer }) => (importer.includes('scenes') ? { path: TIME } : null))
+      onResolve({ filter: /^\.\/keys\.[jt]s$/ }, ({ importer }) =>
         importer.endsWith('base/crypto/index.ts') ? { path: 'keys', namespace: 'quick' } : null
       )
       onResolve({ filter: /^(\.\.\/)+src\// }, ({ path }) => ({
