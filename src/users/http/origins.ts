@@ -1,13 +1,30 @@
-import type { IncomingHttpHeaders } from 'node:http'
+/**
+ * Decides from the `Origin` and `Host` headers which web pages may use the users' ports, by HTTP and by WebSocket.
+ *
+ * A foreign page may do what any stranger may, unless the operator lists the allowed origins. But it must not use its
+ * visitor's browser to reach a node on that machine, which a firewall may well hide. It has two ways there:
+ *
+ * - It calls a local name. Such a request therefore needs a local origin, wherever the node listens.
+ * - It points its own name at the loopback (DNS rebinding). The browser then takes the node for the page's own site, and
+ *   sends no `Origin` with a GET. A request over the loopback therefore needs a `Host` that no stranger can point there.
+ *
+ * A rebound page can set `X-Forwarded-For`, so only `pubproxies` tells a proxy on this machine from it.
+ */
+
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
+import { isIP } from 'node:net'
+import { TrustedProxies } from '../../base/util/rates/proxies.ts'
 import { HttpError } from './errors.ts'
 
 const LOCAL_HOST = /^(127(\.\d{1,3}){3}|\[::1\]|([\w-]+\.)*localhost\.?)(:\d+)?$/i
 /** Some browsers take these addresses for their own machine too. */
 const OTHER_OWN_HOST = /^(0\.0\.0\.0|\[::\]|\[::ffff:(7f[\da-f]{2}:[\da-f]{1,4}|0:0)\])(:\d+)?$/i
-const LOOPBACK = /^(127(\.\d{1,3}){3}|::1|localhost)$/i
+const LOOPBACK = /^((::ffff:)?127(\.\d{1,3}){3}|::1|localhost)$/i
 
-export const FOREIGN_ORIGIN =
+const FOREIGN_ORIGIN =
   'this node does not serve pages of this origin: its operator can add the origin to puborigins in hp.cfg'
+const FOREIGN_HOST =
+  'this node refuses an unknown host name from its own machine, to prevent DNS rebinding: call it as localhost, or list your reverse proxy in its hp.cfg, as in "pubproxies": ["127.0.0.1"]'
 
 export interface OriginOptions {
   /** The address on which the port listens. */
@@ -19,44 +36,51 @@ export interface OriginOptions {
 
 const isOwnMachine = (host: string): boolean => LOCAL_HOST.test(host) || OTHER_OWN_HOST.test(host)
 
-/**
- * Checks the `Origin` and `Host` headers, which decides which web pages may use the port, by HTTP and by WebSocket. The
- * operator may list the allowed origins. Without a list, a foreign page may do what any stranger may, but must not use its
- * visitor's browser to reach a node on that machine, which a firewall may well hide:
- *
- * - A request to a local name needs a local origin, wherever the node listens.
- * - A node that listens only on loopback has no other names, so it refuses them. That also prevents DNS rebinding.
- */
+/** Returns the name or address in a `Host` header or an origin. */
+const nameIn = (host: string): string => host.replace(/^\w+:\/\/|:\d+$|[[\]]/g, '').toLowerCase()
+
 export class Origins {
   readonly #listed: readonly string[]
-  readonly #hasDefaults: boolean
+  readonly #proxies: TrustedProxies | null
+  /** True if nothing but this machine can call the node. */
   readonly #isLocal: boolean
 
   constructor({ host, proxies = [], origins = [] }: OriginOptions) {
     this.#listed = origins
-    this.#hasDefaults = origins.length === 0 && proxies.length === 0
-    this.#isLocal = this.#hasDefaults && LOOPBACK.test(host)
+    this.#proxies = proxies.length > 0 ? new TrustedProxies(proxies) : null
+    this.#isLocal = proxies.length === 0 && LOOPBACK.test(host)
   }
 
-  /** @throws HttpError */
-  check(headers: IncomingHttpHeaders): void {
-    if (this.#isLocal && headers.host !== undefined && !LOCAL_HOST.test(headers.host)) {
-      const remedy = 'call it as localhost, or name the proxy in pubproxies of its hp.cfg'
-      throw new HttpError(403, 'foreign_host', `this node serves only its own machine: ${remedy}`)
-    }
-    if (!this.allowsOrigin(headers)) throw new HttpError(403, 'foreign_origin', FOREIGN_ORIGIN)
+  /** Returns the refusal of a request or of the opening of a WebSocket, or null. */
+  findRefusal(request: Pick<IncomingMessage, 'headers' | 'socket'>): HttpError | null {
+    const { headers, socket } = request
+    const isProxy = this.#proxies?.has(socket.remoteAddress ?? '') === true
+    if (!isProxy && this.#mayBeRebound(request)) return new HttpError(403, 'foreign_host', FOREIGN_HOST)
+    return this.#allowsOrigin(headers, isProxy) ? null : new HttpError(403, 'foreign_origin', FOREIGN_ORIGIN)
   }
 
-  /** This is enough for a WebSocket, because a browser always names the page that opens one. */
-  allowsOrigin({ origin, host, 'sec-fetch-site': site, 'x-forwarded-for': caller }: IncomingHttpHeaders): boolean {
+  #mayBeRebound({ headers: { host, origin, upgrade }, socket }: Pick<IncomingMessage, 'headers' | 'socket'>): boolean {
+    // Under TLS, the browser has checked the name against the node's certificate.
+    if (host === undefined || 'encrypted' in socket || !LOOPBACK.test(socket.localAddress ?? '')) return false
+    // A browser always names the page that opens a WebSocket.
+    if (upgrade !== undefined && origin === undefined) return false
+    const name = nameIn(host)
+    if (LOCAL_HOST.test(host) || isIP(name) !== 0) return false
+    // Public names have a dot. The machine's own name often resolves to the loopback.
+    if (!this.#isLocal && !name.includes('.')) return false
+    return !this.#listed.some((each) => each === '*' || nameIn(each) === name)
+  }
+
+  #allowsOrigin(headers: IncomingHttpHeaders, isProxy: boolean): boolean {
+    const { origin, host, 'sec-fetch-site': site, 'x-forwarded-for': caller } = headers
     if (origin === undefined) return true
     // Under "Referrer-Policy: no-referrer", a browser hides the origin of a page's own form. No page can set the second header.
     const isOwn = origin === 'null' && site === 'same-origin' && host !== undefined
     const origins = isOwn ? [`https://${host}`, `http://${host}`] : [origin]
     if (this.#listed.length > 0) return [...origins, '*'].some((each) => this.#listed.includes(each))
     // A proxy may have rewritten Host. A foreign page cannot pose as one: its preflight request would lack the header.
-    const isDirect = caller === undefined && site !== 'same-origin'
-    const isForLocalPages = this.#isLocal || (this.#hasDefaults && isDirect && isOwnMachine(host ?? ''))
+    const isDirect = !isProxy && caller === undefined && site !== 'same-origin'
+    const isForLocalPages = this.#isLocal || (isDirect && isOwnMachine(host ?? ''))
     const isLocalPage = (each: string) => {
       const name = each.replace(/^https?:\/\//, '')
       return LOCAL_HOST.test(name) || (!this.#isLocal && name === host)

@@ -20,7 +20,7 @@ import type { Caller } from '../http/exchange.ts'
 import type { HttpFront } from '../http/front.ts'
 import { IDLE_MS } from '../http/idle.ts'
 import { isMisdirected, MISDIRECTED } from '../http/misdirected.ts'
-import { FOREIGN_ORIGIN, type Origins } from '../http/origins.ts'
+import type { Origins } from '../http/origins.ts'
 import { hasOneHost, ONE_HOST } from '../http/target.ts'
 import { type Arrival, ConnectionRates } from './connection-rates.ts'
 import { nameOf, type Port } from './port.ts'
@@ -215,8 +215,8 @@ export class Listener {
     if (!hasOneHost(request)) return void this.#refuse(socket, '400 Bad Request', ONE_HOST)
     if (isMisdirected(request, this.#options.serviceName))
       return void this.#refuse(socket, '421 Misdirected Request', MISDIRECTED)
-    if (!this.#options.origins.allowsOrigin(request.headers))
-      return void this.#refuse(socket, '403 Forbidden', FOREIGN_ORIGIN)
+    const foreign = this.#options.origins.findRefusal(request)
+    if (foreign !== null) return void this.#refuse(socket, '403 Forbidden', foreign.message)
     if (this.#options.isFlooded()) {
       this.#refuse(socket)
       return

@@ -1,3 +1,4 @@
+import { Socket } from 'node:net'
 import { describe, expect, it } from 'vitest'
 import { openBatch } from '../../../../src/base/codec/index.ts'
 import { decodeRequestBatch } from '../../../../src/base/codec/request-batch.ts'
@@ -287,8 +288,38 @@ describe('web pages', () => {
     [true, { host: '127.0.0.1:8080', 'x-forwarded-for': '203.0.113.7' }],
     [true, { host: '127.0.0.1:8080', 'sec-fetch-site': 'same-origin' }]
   ])('may call a node that listens everywhere: %s for %j', (isAllowed, headers) => {
-    expect(new Origins({ host: '::' }).allowsOrigin({ origin: 'https://app.example', ...headers })).toBe(isAllowed)
+    const request = { headers: { origin: 'https://app.example', ...headers }, socket: new Socket() }
+    for (const proxies of [[], ['10.0.0.1']])
+      expect(new Origins({ host: '::', proxies }).findRefusal(request) === null).toBe(isAllowed)
   })
+
+  it.each([{}, { proxies: ['10.0.0.1'] }, { origins: ['https://app.example'] }])(
+    'cannot reach a node that listens everywhere by pointing their name at the loopback, with %j',
+    async (settings) => {
+      const { ask, open, node } = await startHttp({ host: '0.0.0.0', ...settings })
+      const headers = { Host: 'foreign.example:8080', 'X-Forwarded-For': '203.0.113.7' }
+      for (const reply of [await ask('/v1/info', { headers }), await ask('/v1/request', { ...ADD, headers })])
+        expect([faultOf(reply), reply.text]).toEqual([
+          '403 foreign_host refused',
+          expect.stringContaining('pubproxies')
+        ])
+      const upgrade =
+        'GET / HTTP/1.1\r\nHost: foreign.example\r\nOrigin: http://foreign.example\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n'
+      await open(upgrade).hear(/^HTTP\/1.1 403.*DNS rebinding/s)
+      expect(node.submitted).toEqual([])
+      for (const Host of ['localhost:8080', 'app.localhost', 'laptop:8080', '203.0.113.7:8080', '[2001:db8::1]'])
+        expect((await ask('/v1/info', { headers: { Host } })).status).toBe(200)
+    }
+  )
+
+  it.each([{ proxies: ['127.0.0.1'] }, { origins: ['https://shop.example'] }, { origins: ['*'] }])(
+    'reach a node through a proxy on its machine that passes Host on, with %j',
+    async (settings) => {
+      const { ask } = await startHttp({ host: '0.0.0.0', ...settings })
+      const headers = { Host: 'Shop.example:443', Origin: 'https://shop.example', 'X-Forwarded-For': '203.0.113.7' }
+      expect((await ask('/v1/request', { ...ADD, headers })).status).toBe(200)
+    }
+  )
 
   it('may hide their origin only from their own node', async () => {
     const hidden = (site: string, Host: string) => ({
