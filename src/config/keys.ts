@@ -294,6 +294,13 @@ const nodeKeys = {
     max: 256,
     doc: 'The origins whose web pages may use the users’ ports. If the list is empty, all may, but only local pages may call a node as localhost.'
   }),
+  pubmaxrefused: integerKey({
+    min: 0,
+    max: Number.MAX_SAFE_INTEGER,
+    fallback: 32 * 1024 * 1024,
+    unit: 'a number of bytes',
+    doc: 'Maximum bytes a day that strangers’ refused requests add to the history through this node. 0 means no limit.'
+  }),
   pubmaxconns: connectionsKey({
     min: 1,
     max: 1e6,

@@ -140,6 +140,7 @@ function usersOf(raw: RawConfig, dir: string): UsersConfig {
     ...(raw.pubproxies.length > 0 && { proxies: raw.pubproxies }),
     ...(raw.puborigins.length > 0 && { origins: raw.puborigins }),
     ...(!raw.pubhttp && { isHttpOff: true }),
+    refusedBytesPerDay: raw.pubmaxrefused,
     limits: {
       messageBytes: raw.pubmaxsize,
       messagesPerMinute: unlessZero(raw.pubmaxcpm),

@@ -63,6 +63,8 @@ export interface UsersConfig {
   /** `port` serves only WebSockets. */
   isHttpOff?: boolean
   limits: UserLimitsConfig
+  /** `pubmaxrefused` */
+  refusedBytesPerDay: number
   /** Absolute paths of PEM files; null for plain ws. */
   tls: { certPath: string; keyPath: string } | null
 }

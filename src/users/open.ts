@@ -16,6 +16,7 @@ import type { IntegrationStore } from './integrations/store.ts'
 import { ContractReads, type ContractReadsOptions } from './reads/service/contract-reads.ts'
 import type { CutOff } from './reads/types.ts'
 import { createSignedRequests } from './requests/service/index.ts'
+import { RefusalBudget } from './requests/service/refusal-budget.ts'
 import type { Requests } from './requests/types.ts'
 import { Gateway, type GatewayOptions } from './server/service/gateway.ts'
 import { Webhooks } from './webhooks/service/webhooks.ts'
@@ -25,6 +26,7 @@ import { FormCalls } from './websocket/form-calls.ts'
 const STALE_MS = 3_600_000
 
 export interface UsersOptions extends NodeContext, Governance, Pick<GatewayOptions, 'createUserServer'> {
+  isAdapted(): boolean
   engine: Engine
   integrations: IntegrationStore
   findCutOff(): CutOff | null
@@ -47,7 +49,13 @@ export async function openUsers(options: UsersOptions): Promise<Users> {
   const gateway = new Gateway(options)
   const proofs = new OutputProofs(forPart(options, 'proofs'))
   const events = await Events.open(forPart(options, 'events'))
-  const signed = createSignedRequests({ ...forPart(options, 'requests'), gateway })
+  const budget = new RefusalBudget({
+    bytesPerDay: config.users.refusedBytesPerDay,
+    isIntegration: (user) => options.integrations.list().some(({ publicKey }) => publicKey === user),
+    // The first write of an unmodified program's client may be a large file, and that client cannot send another first.
+    refusesHuge: () => config.network.restrict && !options.isAdapted()
+  })
+  const signed = createSignedRequests({ ...forPart(options, 'requests'), gateway, budget })
   const { requests, results } = signed
   const reads = new ContractReads(forPart(options, 'reads'))
   engine.attachUsers({
@@ -107,7 +115,7 @@ export async function openUsers(options: UsersOptions): Promise<Users> {
     await options.joinedId.whenProven(async () => {
       if (lifecycle.signal.aborted || lifecycle.isDraining || engine.status.isAbandoned) return
       webhooks.start()
-      await gateway.listen({ reads, hotPocket, http, calls })
+      await gateway.listen({ submitInput: signed.submitInput, reads, hotPocket, http, calls })
     })
     lifecycle.onStop('user server', () => gateway.stop())
     lifecycle.onStop('subscriptions', () => events.hub.stop())

@@ -42,3 +42,10 @@ export function encodeStep(key: string, step: string, body: Uint8Array = new Uin
 export function encodeAbout(name: string, type: string, message: Uint8Array): Uint8Array {
   return join(new TextEncoder().encode(`${name.replace(/\n/g, ' ')}\n${type.replace(/\n/g, ' ')}\n`), message)
 }
+
+/** Tells whether a message has the step `cancel`, with or without a frame around it. */
+export function isUploadCancel(message: Uint8Array): boolean {
+  return (
+    message.includes(0xff) && /\xffhp-upload\/1 [0-9a-f]{32} cancel /.test(new TextDecoder('latin1').decode(message))
+  )
+}

@@ -160,7 +160,7 @@ function carry(batch: SignedBatch, { calls, terms }: Carrier, ending: Ending, in
     const take = (reply: Reply): void => {
       const results = reply.status === 'answered' ? batch.check(reply) : reply
       if (Array.isArray(results)) resolve(results[index] as Executed)
-      else if (results.retryAfterMs !== undefined) turn.repeatAfter(results.retryAfterMs)
+      else if (results.retryAfterMs !== undefined && results.code !== 'too_many') turn.repeatAfter(results.retryAfterMs)
       else reject(batch.explain(results, calls.url))
     }
     if (batch.bytes > terms.batchBytes) {

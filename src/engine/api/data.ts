@@ -38,7 +38,19 @@ export type RefusalCode =
   | 'not_updated'
   | 'catching_up'
   | 'busy'
+  | 'too_many'
   | 'stopping'
+
+/** What a ledger has made of one user's inputs other than batches. */
+export interface InputsResult {
+  user: PublicKey
+  seq: number
+  /** The user's address, if the user has sent through this node. */
+  origin: string | undefined
+  /** Why the inputs have no output. */
+  loss: string | undefined
+  output: Uint8Array | undefined
+}
 
 /** What this node knows of a batch. */
 export type BatchStatus =

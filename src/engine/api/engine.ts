@@ -41,6 +41,7 @@ import type {
   ConnectedUsers,
   HotPocketInput,
   InputStatus,
+  InputsResult,
   Lease,
   OfferResult,
   Position,
@@ -137,8 +138,8 @@ export interface UserLayer {
   connections(): ConnectedUsers | null
   /** Sends outputs to the users who want the validators' signatures on them, and returns those users. */
   deliverWithProofs(outputs: SettledOutputs): PublicKey[]
-  /** Learns once what became of a user's inputs other than batches: why they have no output, or what that is. */
-  inputsAnswered(origin: string | undefined, loss: string | undefined, output: Uint8Array | undefined): void
+  /** Learns once what became of a user's inputs other than batches. */
+  inputsAnswered(result: InputsResult): void
   /** Drops what is cached of pruned ledgers. */
   forgetPruned(): void
   readonly readers: StateReaders

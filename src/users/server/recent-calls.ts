@@ -7,7 +7,7 @@
 
 import { STOP_REASONS } from '../../base/model/retry.ts'
 import { BoundedMap } from '../../base/util/collections/index.ts'
-import { addressGroupOf } from '../../base/util/rates/address.ts'
+import { siteOf } from '../../base/util/rates/address.ts'
 import type { Outcome } from '../requests/types.ts'
 
 /** These are small, so that a few calls show a fault or its repair. */
@@ -20,9 +20,6 @@ const ADDRESSES_MIN = 3
 export const STREAK = 10
 /** Loopback and private addresses, as `addressGroupOf` writes them. */
 const LOCAL = /^(127\.|10\.|192\.168\.|172\.(1[6-9]|2\d|3[01])\.|0:0:0:|f[cd]\w\w:)/
-
-/** One site may own a whole /48 of IPv6. */
-const siteOf = (address: string): string => addressGroupOf(address).replace(/:\w+::\/64$/, '::/48')
 
 /** The libraries answer with these fixed texts when a handler throws or is stopped. */
 const CRASHES = ['the contract failed on this request', STOP_REASONS.crash, STOP_REASONS.time, STOP_REASONS.limit]

@@ -195,7 +195,7 @@ function configOf(keys: KeyPair, consensus: ConsensusConfig, history: number): N
     contractId: 'simulated',
     consensus,
     network: { host: '127.0.0.1', wsPort: null, tcpPort: null, peers: [], relays: [], observers: [] },
-    users: { host: '127.0.0.1', port: 1, limits: userLimits, tls: null },
+    users: { host: '127.0.0.1', port: 1, limits: userLimits, refusedBytesPerDay: 0, tls: null },
     contract: { binary: '/bin/contract', args: [], limits: {}, sandbox: {} },
     history: history === 0 ? 'full' : history,
     logLevel: 'info',

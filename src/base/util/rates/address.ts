@@ -11,3 +11,6 @@ export function addressGroupOf(address: string): string {
   if (parsed.isIPv4MappedAddress()) return parsed.toIPv4Address().toString()
   return `${parsed.toNormalizedString().split(':', 4).join(':')}::/64`
 }
+
+/** One site may own a whole /48 of IPv6. */
+export const siteOf = (address: string): string => addressGroupOf(address).replace(/:\w+::\/64$/, '::/48')

@@ -98,7 +98,8 @@ export class Answers {
     // Batches of signed requests are left out, because their senders get an outcome instead of notices.
     for (const [user, inputs] of groupByUser(workOf(ledger).filter(hasSession))) {
       const ids = inputs.map(({ id }) => id)
-      layer?.inputsAnswered(users.pending?.costs.originOf(user), loss?.reason, contents.get(user))
+      const origin = users.pending?.costs.originOf(user)
+      layer?.inputsAnswered({ user, seq: ledger.header.seq, origin, loss: loss?.reason, output: contents.get(user) })
       if (loss !== null && server.notify(user, loss) > 0) notified.add(user)
       // This notice comes last, because clients take it as the end of what these inputs have caused.
       if (server.notify(user, { notice: 'inputs_settled', seq: ledger.header.seq, status, ids }) > 0) notified.add(user)

@@ -103,7 +103,8 @@ export class BatchIntake {
    * Checks a batch, and queues it if it is new. `content` and `signature` are kept without a copy. Every result other
    * than a refusal implies that the signature is valid.
    */
-  offer({ user, content, signature, origin: address, isOneTime = false, isVerified = false }: BatchOffer): OfferResult {
+  offer(offer: BatchOffer): OfferResult {
+    const { user, content, signature, origin: address, isOneTime = false, isVerified = false } = offer
     const origin = addressGroupOf(address)
     let input: BatchInput
     try {
@@ -129,6 +130,8 @@ export class BatchIntake {
       return refuse('bad_signature', `the signature does not match the user ${user} and these bytes`)
     }
     if (isNew) {
+      const objection = offer.admit?.()
+      if (objection) return { status: 'refused', ...objection }
       this.#options.pending.costs.arrived(user, address)
       return this.#queue(input, origin, isOneTime) ?? queued
     }

@@ -15,7 +15,8 @@ const STATUS_OF_REFUSAL: Record<string, number> = {
   expiry_too_far: 400,
   bad_signature: 401,
   too_large: 413,
-  key_reused: 422
+  key_reused: 422,
+  too_many: 429
 }
 const STATUS_OF_READ = { off: 501, busy: 503, unavailable: 503, failed: 502 }
 
@@ -25,6 +26,7 @@ export function errorOfOutcome(outcome: Exclude<Outcome, Answered>, repeat: stri
   const duty = 'requests'
   if (outcome.status === 'refused') {
     const status = STATUS_OF_REFUSAL[code] ?? 503
+    if (status === 429) return new HttpError(status, code, reason, { retryAfterMs: outcome.retryAfterMs ?? 0 })
     return new HttpError(
       status,
       code,

@@ -7,12 +7,14 @@ import { messageOf } from '../../../base/util/thrown.ts'
 import type { Engine, LedgerListener, UserLayer } from '../../../engine/api/engine.ts'
 import { judgeAnswer, type RecentCalls } from '../../server/recent-calls.ts'
 import type { Outcome, Requests, Submission } from '../types.ts'
+import { BudgetedInputs, submitWithin } from './budgeted.ts'
 import { LedgerProofs } from './ledger-proofs.ts'
 import { LedgerResults, type LedgerResultsOptions } from './ledger-results.ts'
 import { NextLedger, type NextLedgerOptions } from './next-ledger.ts'
 import { NoEffectProofs, type NoEffectProofsOptions } from './no-effect-proofs.ts'
 import { OldBatches, type SearchedLedgers } from './old-batches.ts'
 import { isTooOldToTell, Outcomes } from './outcomes.ts'
+import type { RefusalBudget } from './refusal-budget.ts'
 import { RequestService } from './request-service.ts'
 import { VerifyAhead } from './verify-ahead.ts'
 
@@ -23,6 +25,7 @@ export type SignedRequestsParts = LedgerResultsOptions &
     engine: Engine
     ledgers: SearchedLedgers
     gateway: { recentRequests: RecentCalls }
+    budget: RefusalBudget
     programs: { readonly refusal: string | null }
   }
 
@@ -30,7 +33,9 @@ export interface SignedRequests extends LedgerListener {
   readonly requests: Requests
   /** Must be notified of each ledger's settlement. */
   readonly results: LedgerResults
-  /** Adds the inputs outside of batches to the recent requests. */
+  /** Queues an unsigned input, within the same budget for refusals as batches. */
+  readonly submitInput: Engine['submitInput']
+  /** Counts the results of the inputs outside of batches. */
   readonly inputsAnswered: UserLayer['inputsAnswered']
   proveTime(): Promise<TimeProof | null>
   /** Starts the services for peers. */
@@ -50,12 +55,13 @@ export function createSignedRequests(parts: SignedRequestsParts): SignedRequests
   parts.signal.addEventListener('abort', () => thread.stop())
   const verifyAhead = new VerifyAhead(service, thread)
   const recent = parts.gateway.recentRequests
+  const inputs = new BudgetedInputs(parts.budget, parts.engine)
 
   async function submit(submission: Submission): Promise<Outcome> {
     const reason = parts.programs.refusal
     if (reason !== null) return { status: 'refused', code: 'not_updated', reason }
     // A crowd's signatures are verified on another thread. The service queues the batch, and waits for its answers.
-    let outcome = await verifyAhead.submit(submission)
+    let outcome = await submitWithin(parts.budget, submission, (each) => verifyAhead.submit(each))
     if (isTooOldToTell(outcome)) outcome = await outcomes.search(submission)
     if (outcome.status === 'not_executed' && submission.wantsNoEffectProof === true)
       outcome = await noEffectProofs.addTo(outcome, submission)
@@ -65,7 +71,11 @@ export function createSignedRequests(parts: SignedRequestsParts): SignedRequests
 
   return {
     requests: { submit },
-    inputsAnswered: (origin, error, output) => recent.note(origin, error ? { error } : judgeAnswer(output)),
+    submitInput: inputs.submit,
+    inputsAnswered: (result) => {
+      inputs.answered(result)
+      recent.note(result.origin, result.loss ? { error: result.loss } : judgeAnswer(result.output))
+    },
     results,
     proveTime: () => noEffectProofs.proveTime(),
     serve: async () => void (await Promise.all([nextLedger.serve(), noEffectProofs.serve()])),

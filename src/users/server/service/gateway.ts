@@ -35,8 +35,9 @@ export interface GatewayOptions {
   log: Logger
 }
 
-/** What the server offers besides taking inputs. */
+/** What the server offers. */
 export interface UserServices {
+  submitInput: Engine['submitInput']
   reads: Reads
   hotPocket: HotPocketPort | undefined
   http: HttpService
@@ -74,7 +75,7 @@ export class Gateway {
     }
   }
 
-  async listen({ reads, hotPocket, http, calls }: UserServices): Promise<void> {
+  async listen({ submitInput, reads, hotPocket, http, calls }: UserServices): Promise<void> {
     const { config, networkId, chain, engine, programs, log } = this.#options
     const { host, port, limits, tls } = config.users
     engine.openIntake()
@@ -98,7 +99,7 @@ export class Gateway {
       onInput: (sender, content) => {
         if (chain.agreed.signedOnly) return { taken: false, reason: SIGNED_ONLY }
         if (programs.refusal !== null) return { taken: false, reason: programs.refusal }
-        return engine.submitInput(sender, content)
+        return submitInput(sender, content)
       },
       isCrowded: engine.status.isCrowded,
       isEarly: engine.status.isEarly,

@@ -10,6 +10,7 @@ import type { BatchEvents, OfferResult } from '../../../../src/engine/api/data.t
 import { learnSettlement } from '../../../../src/engine/replication/execution/fast-forward.ts'
 import { createSignedRequests, type SignedRequestsParts } from '../../../../src/users/requests/service/index.ts'
 import { RESULT_LIMITS } from '../../../../src/users/requests/service/ledger-results.ts'
+import { RefusalBudget } from '../../../../src/users/requests/service/refusal-budget.ts'
 import { WAITER_LIMITS } from '../../../../src/users/requests/service/request-service.ts'
 import type { Answered, Outcome, Submission } from '../../../../src/users/requests/types.ts'
 import { RecentCalls } from '../../../../src/users/server/recent-calls.ts'
@@ -69,6 +70,7 @@ class Node {
       },
       chain: { agreed: network.config },
       programs: { refusal: null },
+      budget: new RefusalBudget({ bytesPerDay: 0, isIntegration: () => false, refusesHuge: () => false }),
       gateway: { recentRequests: new RecentCalls(() => undefined) },
       network: { handle, request: this.askPeer },
       signal: stopping.signal,

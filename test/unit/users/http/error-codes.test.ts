@@ -29,6 +29,7 @@ const REFUSED = all<RefusalCode>()(
   'not_updated',
   'catching_up',
   'busy',
+  'too_many',
   'stopping'
 )
 const NOT_EXECUTED = all<NotExecuted['code']>()('expired', 'void', 'failed')
