@@ -33,5 +33,7 @@ export function agreedKeysOf(config: ConsensusConfig): Record<string, unknown> {
   if (config.interface === undefined) return config.signedOnly ? { ...numbers, unsignedinputs } : numbers
   const settings = settingsOf(config)
   const { bin_path: binary, bin_args: _, ...patch } = settings
-  return { ...numbers, interface: config.interface, unsignedinputs, binary, binargs: argumentsOf(settings), patch }
+  const program = { binary, binargs: argumentsOf(settings), patch }
+  const salt = config.patchSalt === undefined ? {} : { patchsalt: config.patchSalt }
+  return { ...numbers, interface: config.interface, unsignedinputs, ...program, ...salt }
 }

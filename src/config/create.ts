@@ -3,7 +3,7 @@
  * commands such as `rekey`. A configuration is validated before it is written.
  */
 
-import { randomUUID } from 'node:crypto'
+import { randomBytes, randomUUID } from 'node:crypto'
 import { chmod, lstat, mkdir, realpath, rename, stat, symlink } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { createKeyPair, type KeyPair } from '../base/crypto/index.ts'
@@ -202,7 +202,10 @@ export async function createContractDir(dir: string, options: CreateOptions = {}
   const given = await readGivenKey(dir, variables)
   const keys = options.keys ?? given ?? createKeyPair()
   const value = newConfig(options, keys, keys.publicKey === given?.publicKey)
-  checkConfig(value, variables)
+  const raw = checkConfig(value, variables)
+  // Founders who make their directories apart must all arrive at one genesis.
+  const isLoneFounder = options.unl === undefined && raw.unl.join() === keys.publicKey
+  if (isLoneFounder && raw.interface === 'hotpocket') value.patchsalt ??= randomBytes(16).toString('hex')
   const paths = contractPaths(dir)
   try {
     await makeDirs(dirname(paths.dir))

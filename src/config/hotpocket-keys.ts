@@ -1,10 +1,18 @@
-import { objectKey, switchKey } from './specs.ts'
+import { LIMITS } from '../base/codec/limits.ts'
+import { objectKey, switchKey, textKey } from './specs.ts'
 
 /** The keys of hp.cfg that matter only to a contract with the interface `hotpocket`. */
 export const hotpocketKeys = {
   patch: objectKey({
     scope: 'network',
     doc: 'Under the interface `hotpocket`: additional fields of the initial patch.cfg.'
+  }),
+  patchsalt: textKey({
+    what: 'a string',
+    max: LIMITS.patchSaltBytes,
+    fallback: 'none',
+    scope: 'network',
+    doc: 'Under the interface `hotpocket`: a secret that keeps receipts from confirming a guess at patch.cfg. `new` draws it for a lone founder.'
   }),
   contractkey: switchKey({
     fallback: false,

@@ -174,6 +174,7 @@ function consensusOf(raw: RawConfig): ConsensusConfig {
     ...(raw.wireversion > WIRE.oldest && { wireVersion: raw.wireversion }),
     ...(raw.strictanswers === 1 && { strictAnswers: 1, wireVersion: Math.max(raw.wireversion, WIRE.strictAnswers) }),
     ...(isHotPocket && { interface: 'hotpocket' }),
+    ...(isHotPocket && raw.wireversion >= WIRE.hiddenPatch && raw.patchsalt !== null && { patchSalt: raw.patchsalt }),
     ...(isSignedOnly && { signedOnly: true })
   }
 }

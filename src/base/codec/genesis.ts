@@ -2,9 +2,11 @@
  * Encodes and validates the agreed config and the genesis. The genesis defines a network by its first config and its
  * initial state, and its hash is the network id. Optional fields are left out while unused, so that old configs keep
  * their hashes.
+ *
+ * Receipts show users the bytes that are hashed. Those are the public form, which may hide the config's `patch`.
  */
 
-import { checkKey } from '../crypto/index.ts'
+import { checkKey, taggedHash } from '../crypto/index.ts'
 import { numberOf } from '../model/config-numbers.ts'
 import type { ConfigNumber, ConsensusConfig, Genesis, PublicKey } from '../model/index.ts'
 import { WIRE, wireOf } from '../model/wire.ts'
@@ -40,6 +42,10 @@ export function checkConsensusConfig(config: ConsensusConfig): void {
     checkInteger(numberOf(config, key), min, max, `config: ${key}`)
   }
   checkText(config.patch ?? '', LIMITS.patchBytes, 'config', 'patch')
+  checkText(config.patchSalt ?? '', LIMITS.patchSaltBytes, 'config', 'patchSalt')
+  if (config.patchSalt !== undefined && wireOf(config) < WIRE.hiddenPatch) {
+    throw new CodecError('out-of-range', `config: patchSalt needs wire version ${WIRE.hiddenPatch}`)
+  }
   checkInteger(config.wireVersion ?? 0, 0, UINT32_MAX, 'config: wireVersion')
   checkInteger(config.recoveredAt ?? 0, 0, Number.MAX_SAFE_INTEGER, 'config: recoveredAt')
   if (config.strictAnswers !== undefined && wireOf(config) < WIRE.strictAnswers) {
@@ -70,6 +76,7 @@ function configToPb(config: ConsensusConfig): pb.ConsensusConfig {
     contractInterface: config.interface === 'hotpocket' ? 1 : 0,
     signedOnly: config.signedOnly ?? false,
     patch: config.patch ?? '',
+    patchSalt: config.patchSalt ?? '',
     program:
       config.program === undefined ? new Uint8Array(0) : hexToBytes(config.program, HASH_BYTES, 'config: program'),
     fallback:
@@ -82,7 +89,7 @@ function configToPb(config: ConsensusConfig): pb.ConsensusConfig {
 
 function configFromPb(message: pb.ConsensusConfig): ConsensusConfig {
   const { unl, contractInterface, signedOnly, patch, program, fallback, wireVersion, recoveredAt, ...rest } = message
-  const { strictAnswers, ...numbers } = rest
+  const { strictAnswers, patchSalt, ...numbers } = rest
   const config: ConsensusConfig = {
     unl: unl.map((key) => bytesToHex(key, KEY_BYTES, 'config: key in unl')),
     ...numbers
@@ -90,6 +97,7 @@ function configFromPb(message: pb.ConsensusConfig): ConsensusConfig {
   if (checkInteger(contractInterface, 0, 1, 'config: interface') === 1) config.interface = 'hotpocket'
   if (signedOnly) config.signedOnly = true
   if (patch !== '') config.patch = patch
+  if (patchSalt !== '') config.patchSalt = patchSalt
   if (program.length > 0) config.program = bytesToHex(program, HASH_BYTES, 'config: program')
   if (fallback.length > 0) config.fallback = bytesToHex(fallback, HASH_BYTES, 'config: fallback')
   if (wireVersion > 0) config.wireVersion = wireVersion
@@ -103,6 +111,22 @@ function configFromPb(message: pb.ConsensusConfig): ConsensusConfig {
 export function encodeConsensusConfig(config: ConsensusConfig): Uint8Array {
   return pb.ConsensusConfig.encode(configToPb(config))
 }
+
+/** The result cannot pass for the config itself: it has a `patchSalt`, so its own public form differs again. */
+function hidePatch(config: ConsensusConfig): ConsensusConfig {
+  if (config.patchSalt === undefined) return config
+  checkConsensusConfig(config)
+  const { patch = '', patchSalt, ...shown } = config
+  const salt = Buffer.from(patchSalt)
+  return { ...shown, patchSalt: taggedHash('hp-p2p/patch/1', Uint8Array.of(salt.length), salt, Buffer.from(patch)) }
+}
+
+/** @throws CodecError */
+export const encodePublicConfig = (config: ConsensusConfig): Uint8Array => encodeConsensusConfig(hidePatch(config))
+
+/** @throws CodecError */
+export const encodePublicGenesis = (genesis: Genesis): Uint8Array =>
+  encodeGenesis({ ...genesis, config: hidePatch(genesis.config) })
 
 /** @throws CodecError */
 export function decodeConsensusConfig(bytes: Uint8Array): ConsensusConfig {

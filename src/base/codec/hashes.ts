@@ -19,7 +19,7 @@ import { rulesOf } from '../model/inputs/index.ts'
 import { ANSWERS_KEY } from '../model/reserved-keys.ts'
 import { carriedIn, type Retry } from '../model/retry.ts'
 import { checkInteger, HASH_BYTES, hashToBytes, hexToBytes, KEY_BYTES, writeHash } from './canonical.ts'
-import { encodeConsensusConfig, encodeGenesis } from './genesis.ts'
+import { encodePublicConfig, encodePublicGenesis } from './genesis.ts'
 import { encodeLedgerHeader, RESULT_STATUSES } from './header.ts'
 import { sortOutputs } from './outputs.ts'
 import * as pb from './pb/ledger.ts'
@@ -40,12 +40,12 @@ const HASH_DOMAINS = {
 
 /** The name of a network: hash of its genesis. @throws CodecError */
 export function networkIdOf(genesis: Genesis): Hash {
-  return taggedHash(HASH_DOMAINS.genesis, encodeGenesis(genesis))
+  return taggedHash(HASH_DOMAINS.genesis, encodePublicGenesis(genesis))
 }
 
 /** @throws CodecError */
 export function configHashOf(config: ConsensusConfig): Hash {
-  return taggedHash(HASH_DOMAINS.config, encodeConsensusConfig(config))
+  return taggedHash(HASH_DOMAINS.config, encodePublicConfig(config))
 }
 
 /** An import checks each hash twice, and would otherwise encode a header again that it has just decoded. */

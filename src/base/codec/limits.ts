@@ -26,6 +26,7 @@ export const LIMITS = {
   contractIdBytes: 256,
   /** UTF-8 bytes of the contract's own settings in a config. */
   patchBytes: 32 * KIB,
+  patchSaltBytes: 64,
   /** An encoded consensus config: 128 keys, some numbers and the contract's settings. */
   configBytes: 40 * KIB,
   /** An encoded genesis: a config, a contract id, a root. */

@@ -34,6 +34,8 @@ export interface ConsensusConfig {
    * with `numberOf`.
    */
   strictAnswers?: number
+  /** If set, hashes and receipts have a salted hash in place of `patch`, whose environment may hold secrets. */
+  patchSalt?: string
   /** How the contract is run. Absent for `fdlist`. */
   interface?: 'hotpocket'
   /** Ledgers take only inputs that their users have signed. */
@@ -53,7 +55,7 @@ export interface ConsensusConfig {
 /** The name of a number of the config. */
 export type ConfigNumber = Exclude<
   keyof ConsensusConfig,
-  'unl' | 'interface' | 'signedOnly' | 'patch' | 'program' | 'fallback' | 'wireVersion' | 'recoveredAt'
+  'unl' | 'interface' | 'signedOnly' | 'patch' | 'patchSalt' | 'program' | 'fallback' | 'wireVersion' | 'recoveredAt'
 >
 
 /** A change of the config that the operator of a validator approves. It is made once a quorum approves the same. */

@@ -73,7 +73,11 @@ const RULES_OF_HISTORY = {
   /** Adapted programs get the third revision of the agreed world, if their adapter asks for it. */
   steadyClocks: 9,
   /** The same for the fourth revision, in which a web server's files keep their times. */
-  fileTimes: 10
+  fileTimes: 10,
+  /** Every output list has a salt, and not only one with signed requests or private events. */
+  saltedOutputs: 11,
+  /** The config may hold `patchSalt`. */
+  hiddenPatch: 11
 } as const
 
 /** The range of wire versions whose rules this release follows, and the version that brought each feature. */
@@ -89,7 +93,7 @@ export const WIRE = {
 export const YOUNG_LEDGERS = 16
 
 /** Returns the wire version in force: every node understands it, and no node broadcasts anything newer. */
-export function wireOf(config: ConsensusConfig): number {
+export function wireOf(config: Pick<ConsensusConfig, 'interface' | 'signedOnly' | 'wireVersion'>): number {
   // Older releases cannot decode these fields, so none of them is in such a network.
   const hasNewFields = config.interface !== undefined || config.signedOnly === true
   return Math.max(config.wireVersion ?? 0, hasNewFields ? WIRE.signedInputs : WIRE.oldest)

@@ -38,6 +38,7 @@ export function findGenesisDifference(stored: Genesis, contractId: string, confi
     ['strictAnswers', 'strictanswers'],
     ['interface', 'interface'],
     ['signedOnly', 'unsignedinputs'],
+    ['patchSalt', 'patchsalt'],
     ['patch', 'binary, binargs or patch']
   ]
   if ([...stored.config.unl].sort().join() !== [...config.unl].sort().join()) return 'unl'

@@ -29,6 +29,7 @@ import { loggedIdOf } from '../../consensus/dedup-log.ts'
 import type { ExecutionUser, StoppedRequests } from '../../contract/index.ts'
 
 type Interface = Pick<ConsensusConfig, 'interface'>
+type Rules = Pick<ConsensusConfig, 'interface' | 'wireVersion'>
 
 const SALT_DOMAIN = 'hp-p2p/answers-salt/1'
 const NO_FRAME = { start: 0, end: 0 }
@@ -109,13 +110,14 @@ export function orderOf(ledger: Ledger, config: ConsensusConfig): number[] | und
 }
 
 /**
- * Adds the record of the answers to the outputs of a successful execution, if the ledger has signed requests. Private
- * events get a record even without any, for the sake of its salt: users can see a ledger's outputs root in receipts.
+ * Adds the record of the answers to the outputs of a successful execution. Outputs get a record even without signed
+ * requests, for the sake of its salt: users can see a ledger's outputs root in receipts and proofs.
  */
-export function recordAnswers(ledger: Ledger, config: Interface, outputs: UserOutput[]): UserOutput[] {
+export function recordAnswers(ledger: Ledger, config: Rules, outputs: UserOutput[]): UserOutput[] {
   const batches = [...openBatches(ledger, config).values()]
-  const isPrivate = ({ user, content }: UserOutput): boolean => user === EVENTS_KEY && hasPrivateEvents(content)
-  if (batches.length === 0 && !outputs.some(isPrivate)) return outputs
+  const needsSalt = ({ user, content }: UserOutput): boolean =>
+    wireOf(config) >= WIRE.saltedOutputs ? content.length > 0 : user === EVENTS_KEY && hasPrivateEvents(content)
+  if (batches.length === 0 && !outputs.some(needsSalt)) return outputs
   const { seq, timeMs, result, proposals } = ledger.header
   const size = batches.reduce((sum, { count }) => sum + count, 0)
   // Users never see the proposal hashes. With this salt, the hash of the output list cannot confirm a guess of what

@@ -27,7 +27,7 @@ export const GOODBYE_PROTOCOL = '/hp/goodbye/1'
 const MAX_HELLO_BYTES = 16 * 1024
 const MAX_TEXT = 256
 const MAX_TOLD_ADDRESSES = 32
-const IN_LIMITS_HASH = 'value of wireversion, strictanswers, unsignedinputs, interface, patch or a limit'
+const IN_LIMITS_HASH = 'value of wireversion, strictanswers, unsignedinputs, interface, patch, patchsalt or a limit'
 
 export interface HelloDecision {
   accepted: boolean

@@ -55,7 +55,7 @@ describe('nodes of different networks', { timeout: 60_000 }, () => {
     ['initial state', { genesisStateRoot: DIFFERENT }],
     ['threshold', { threshold: 80, configHash: DIFFERENT }],
     [
-      'value of wireversion, strictanswers, unsignedinputs, interface, patch or a limit',
+      'value of wireversion, strictanswers, unsignedinputs, interface, patch, patchsalt or a limit',
       { limitsHash: DIFFERENT, configHash: DIFFERENT }
     ]
   ])('part with words on both sides: %s', async (word, description) => {

@@ -21,9 +21,10 @@ export interface ConsensusConfig {
   recoveredAt: number
   fallback: Uint8Array
   strictAnswers: number
+  patchSalt: string
 }
 
-export const ConsensusConfig = new MessageType<ConsensusConfig>(() => ({ unl: [], threshold: 0, roundtimeMs: 0, minRoundtimeMs: 0, ledgerInputBytes: 0, userOutputBytes: 0, ledgerOutputBytes: 0, nplBytes: 0, execTimeoutMs: 0, listeners: 0, contractInterface: 0, signedOnly: false, patch: '', program: NO_BYTES, wireVersion: 0, recoveredAt: 0, fallback: NO_BYTES, strictAnswers: 0 }), [
+export const ConsensusConfig = new MessageType<ConsensusConfig>(() => ({ unl: [], threshold: 0, roundtimeMs: 0, minRoundtimeMs: 0, ledgerInputBytes: 0, userOutputBytes: 0, ledgerOutputBytes: 0, nplBytes: 0, execTimeoutMs: 0, listeners: 0, contractInterface: 0, signedOnly: false, patch: '', program: NO_BYTES, wireVersion: 0, recoveredAt: 0, fallback: NO_BYTES, strictAnswers: 0, patchSalt: '' }), [
   [1, 'unl', 'bytes', 'repeated'],
   [2, 'threshold', 'uint32'],
   [3, 'roundtimeMs', 'uint32'],
@@ -41,7 +42,8 @@ export const ConsensusConfig = new MessageType<ConsensusConfig>(() => ({ unl: []
   [15, 'wireVersion', 'uint32'],
   [16, 'recoveredAt', 'uint64'],
   [17, 'fallback', 'bytes'],
-  [18, 'strictAnswers', 'uint32']
+  [18, 'strictAnswers', 'uint32'],
+  [19, 'patchSalt', 'string']
 ])
 
 export interface Genesis {

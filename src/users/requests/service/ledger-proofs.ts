@@ -9,8 +9,8 @@
 
 import {
   configHashOf,
-  encodeConsensusConfig,
-  encodeGenesis,
+  encodePublicConfig,
+  encodePublicGenesis,
   hashedHeaderOf,
   plainOutputsRootOf
 } from '../../../base/codec/index.ts'
@@ -62,8 +62,8 @@ export class LedgerProofs {
       seq,
       timeMs,
       rest,
-      genesis: base64(encodeGenesis(genesis)),
-      ...(configHashOf(lineage.config) !== toHex(configHash) && { config: base64(encodeConsensusConfig(config)) }),
+      genesis: base64(encodePublicGenesis(genesis)),
+      ...(configHashOf(lineage.config) !== toHex(configHash) && { config: base64(encodePublicConfig(config)) }),
       milestones: lineage.milestones,
       next: linkOf(entry, config)
     }
@@ -74,7 +74,7 @@ export class LedgerProofs {
     const genesis = this.#ledgers.getGenesis()
     if (genesis === null) throw new NoProofError('this node has no genesis')
     const { milestones } = await this.#lineageOf(genesis.config, config)
-    return { genesis: base64(encodeGenesis(genesis)), milestones }
+    return { genesis: base64(encodePublicGenesis(genesis)), milestones }
   }
 
   async #lineageOf(first: ConsensusConfig, config: ConsensusConfig): Promise<Lineage> {
@@ -105,7 +105,7 @@ export class LedgerProofs {
       // A recovery is a new root of trust, so nothing before it is needed.
       const isRecovery = config.recoveredAt !== lineage.config.recoveredAt
       if (isRecovery) lengths.clear()
-      const milestone = { ...linkOf(entry, lineage.config), config: base64(encodeConsensusConfig(config)) }
+      const milestone = { ...linkOf(entry, lineage.config), config: base64(encodePublicConfig(config)) }
       lineage = { milestones: [...(isRecovery ? [] : lineage.milestones), milestone], config }
       lengths.set(reached, { length: lineage.milestones.length, config })
       if (reached !== rule) continue

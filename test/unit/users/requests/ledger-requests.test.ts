@@ -144,24 +144,28 @@ describe('the record of answers', () => {
     expect(answersOf(ran)).toEqual(['text abc', 'text abc'])
   })
 
-  it('leaves the outputs and the root of a ledger without signed requests as they were', () => {
+  it('leaves the outputs and the root of a ledger without signed requests as they were, below wire version 11', () => {
     const network = new PaperNetwork()
     const lookalike = { ...network.batch(ALICE, ['a']), kind: 'unsigned' as const }
     const ledger = network.close({ inputs: [input(BOB, 'x'), lookalike] })
     const outputs = [{ user: ALICE, content: utf8('a') }]
-    expect(recordAnswers(ledger, network.config, outputs)).toBe(outputs)
+    expect(recordAnswers(ledger, { wireVersion: 10 }, outputs)).toBe(outputs)
     const odd = [{ user: ANSWERS_KEY, content: new Uint8Array(96 + 41) }, ...outputs]
     expect(outputsRootOf(odd)).toBe(plainOutputsRootOf(odd))
   })
 
-  it('salts the root of private events, also without signed requests', () => {
-    const network = new PaperNetwork()
-    const ledger = network.close({ inputs: [] })
-    const outputs = [{ user: EVENTS_KEY, content: utf8(`a 1\n~${ALICE} b 2\n`) }]
+  it.each([
+    ['private events', 10, EVENTS_KEY, `a 1\n~${ALICE} b 2\n`],
+    ['events that are not public', 11, EVENTS_KEY, 'a 1\n'],
+    ['the output of a user', 11, ALICE, 'yes\n']
+  ])('salts the root of %s at wire version %i, also without signed requests', (_, wireVersion, user, content) => {
+    const ledger = new PaperNetwork().close({ inputs: [] })
+    const outputs = [{ user, content: utf8(content) }]
+    expect(recordAnswers(ledger, { wireVersion }, [])).toEqual([])
     const rootWith = (proposal: string) => {
       const header = { ...ledger.header, proposals: [proposal.repeat(64)] }
       return outputsRootOf(
-        decodeOutputList(encodeOutputList(recordAnswers({ ...ledger, header }, network.config, outputs)))
+        decodeOutputList(encodeOutputList(recordAnswers({ ...ledger, header }, { wireVersion }, outputs)))
       )
     }
     expect(rootWith('a')).not.toBe(rootWith('b'))
