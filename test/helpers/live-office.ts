@@ -152,7 +152,7 @@ export class LiveOffice {
     const open: Calls['open'] = (_kind, body, handlers) => {
       const request = parseCallBody(Buffer.from(body))
       if (typeof request === 'string') throw new Error(request)
-      const { patterns, cursor, read } = request
+      const { patterns, cursor, read, hearsOfWithheld } = request
       const ending = new AbortController()
       let delivered: Promise<unknown> = Promise.resolve()
       const deliver = (work: () => void): void => {
@@ -180,6 +180,7 @@ export class LiveOffice {
         patterns,
         cursor: forked ?? cursor,
         format: JSON_LINES,
+        hearsOfWithheld,
         signal: ending.signal,
         readState: read === null ? undefined : readState,
         write: (bytes, sent) => deliver(() => [handlers.part?.(withOwnCursor(bytes)), sent()]),

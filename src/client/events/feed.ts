@@ -49,6 +49,8 @@ export interface FeedOptions {
   acceptsStale?: boolean
   /** Asks for no events that are addressed to the client's key. */
   isAnonymous?: boolean
+  /** Asks for the message `withheld`. */
+  withheld?: true
   /**
    * @param bytes the size of the part that held the messages
    * @param age how old they may be, if they have come through an untrusted node
@@ -129,12 +131,12 @@ export class Feed {
         reason: 'the node serves no events: use another node'
       })
     }
-    const { topics, read, acceptsStale, isAnonymous } = this.#options
+    const { topics, read, acceptsStale, isAnonymous, withheld } = this.#options
     const stale = (read !== null && acceptsStale) || undefined
     const anonymous = isAnonymous || undefined
     const after = read === null ? undefined : this.#host.line.seen.seq
     const head = encodeMessage(
-      JSON.stringify({ topics, cursor: this.#cursor, listens: this.#host.listens(), after, stale, anonymous })
+      JSON.stringify({ topics, cursor: this.#cursor, listens: this.#host.listens(), after, stale, anonymous, withheld })
     )
     this.#cancel = calls.open(SUBSCRIBE_CALL, read === null ? head : Uint8Array.of(...head, 0x0a, ...read), {
       part: (part) => this.#takePart(part),
@@ -225,6 +227,7 @@ export class Feed {
     // No event tells of the ledgers before a start or a gap, so signers who lack them must not answer the next read.
     const isLeap = this.#host.hasTrust === true && (this.#cursor === null || type === 'gap')
     if (type === 'event' || type === 'state' || isLeap) this.#host.line.seen.raise(parseCursor(cursor ?? '')?.seq)
+    if (type === 'withheld') this.#host.line.seen.raise(message.seq)
     if (type === 'progress' && message.isLive) this.#search.end()
     // After a gap without a cursor comes a state. A subscription without a cursor begins with one too.
     this.#cursor = cursor ?? (type === 'gap' ? null : this.#cursor)

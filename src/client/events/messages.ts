@@ -38,6 +38,7 @@ export type StreamMessage =
   | { type: 'state'; value: unknown; cursor: string; cutOff?: unknown }
   | { type: 'progress'; isLive: boolean; cursor: string }
   | { type: 'behind'; reason: string; cursor?: undefined }
+  | { type: 'withheld'; seq: number; cursor?: undefined }
 
 /** A state is the largest message. */
 const BOUNDS: JsonBounds = { structure: 16 * 1024 * 1024, depth: 1000 }
@@ -48,7 +49,8 @@ const MEMBERS = new Map<unknown, Record<string, string>>([
   ['gap', { code: 'string', reason: 'string' }],
   ['state', { cursor: 'string' }],
   ['progress', { isLive: 'boolean', cursor: 'string' }],
-  ['behind', { reason: 'string' }]
+  ['behind', { reason: 'string' }],
+  ['withheld', { seq: 'number' }]
 ])
 
 /** Leaves out messages of unknown types. Returns null if any is malformed. */

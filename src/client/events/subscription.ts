@@ -122,7 +122,8 @@ export class Subscription<Value = unknown> implements AsyncIterable<ContractEven
       for (let messages = await this.#next(); messages !== null; messages = await this.#next()) {
         for (const message of messages) {
           if (this.#ending?.error === null) return
-          if (message.type !== 'event' && message.type !== 'progress') await this.#report(message)
+          if (message.type === 'state' || message.type === 'behind' || message.type === 'gap')
+            await this.#report(message)
           this.#cursor = message.cursor ?? this.#cursor
           if (message.type !== 'event') continue
           const { topic, value, seq, index, timeMs, cursor } = message
@@ -134,7 +135,7 @@ export class Subscription<Value = unknown> implements AsyncIterable<ContractEven
     }
   }
 
-  async #report(message: Exclude<StreamMessage, { type: 'event' | 'progress' }>): Promise<void> {
+  async #report(message: Extract<StreamMessage, { type: 'state' | 'behind' | 'gap' }>): Promise<void> {
     const { onState, onGap, onBehind } = this.#options
     if (message.type === 'state') await onState?.(message.value)
     else if (message.type === 'behind') await onBehind?.(message.reason)

@@ -32,7 +32,7 @@ export class Subscriptions {
   follow(options: Omit<FeedOptions, 'cursor'>): OpenFeed {
     const fault = checkPatterns(options.topics)
     if (fault !== null) throw new TypeError(fault)
-    const feed = new Feed(this.host, { ...options, cursor: null })
+    const feed = new Feed(this.host, { ...options, cursor: null, withheld: true })
     this.#listens = this.host.listens()
     this.#open.add(feed)
     queueMicrotask(() => this.#open.has(feed) && feed.start())

@@ -7,6 +7,9 @@
  *
  * Invariant: once the stream has caught up and no read is due, the rows equal those of a fresh read.
  *
+ * A closed network withholds the events of topics that are not public, and says only that it has withheld some. The list
+ * then compares itself with a fresh read once its stream is quiet. A difference is repaired, and shown as an error.
+ *
  * The list holds more rows than it shows. It thus knows whether there are more, and a removal seldom costs a read.
  */
 import { parseCursor } from '../../base/codec/events/cursor.ts'
@@ -94,6 +97,10 @@ export class LiveList<Row extends ListRow = ListRow> {
   /** The rows that differed from a fresh read. Their events may still come, until the stream has reached `seq`. */
   #suspects: { rows: Map<ListRow['id'], string>; seq: number } | null = null
   #isCheckDue = false
+  /** What has come of the node's last word that it withholds events. */
+  #withheld: 'none' | 'heard' | 'checked' = 'none'
+  /** Set from a change that was withheld until a row is announced again. */
+  #unannounced: Error | undefined
 
   /** @internal */
   constructor(host: LiveHost, name: string, options: LiveListOptions<Row>) {
@@ -149,7 +156,7 @@ export class LiveList<Row extends ListRow = ListRow> {
         this.#settle()
         this.#freshness.take(messages, age)
       },
-      interrupt: (reason) => this.#freshness.doubt(reason),
+      interrupt: (reason) => this.#freshness.interrupt(reason),
       fail: (error) => {
         if (read === null || error.code === 'aborted') {
           if (error.code !== 'aborted') this.#show(error)
@@ -176,7 +183,13 @@ export class LiveList<Row extends ListRow = ListRow> {
     if (message.type === 'state' && message.cutOff !== undefined) this.#freshness.reportCutOff()
     if (message.type === 'state') this.#takeState(message.value)
     else if (message.type === 'event') this.#takeEvent(message)
+    else if (message.type === 'withheld') this.#withheld = 'heard'
     else if (message.type === 'progress') this.#judge(message.cursor)
+    if (message.type === 'progress' && this.#withheld === 'heard' && !findTab()?.hidden) {
+      this.#withheld = 'checked'
+      if (this.#held === null) this.#mustReread = true
+      else this.#isCheckDue = true
+    }
   }
 
   #takeState(answer: unknown): void {
@@ -197,6 +210,7 @@ export class LiveList<Row extends ListRow = ListRow> {
       return
     }
     const row = isRemoval ? null : (value as Row)
+    this.#unannounced = undefined
     this.#held?.set(value.id, row)
     this.#meanwhile?.set(value.id, row)
     this.#suspects?.rows.delete(value.id)
@@ -210,7 +224,7 @@ export class LiveList<Row extends ListRow = ListRow> {
     if (this.#meanwhile === null && typeof this.#options.read === 'function') held?.trim(this.#wanted + SPARE_ROWS)
     const isShort = held !== null && this.#isShort(held)
     // After a gap there may be nothing left to read, but only a run serves the cancelled requests.
-    if (this.#mustReread || isShort || this.#refresher.isCancelled) this.#refresher.request()
+    if (this.#mustReread || this.#isCheckDue || isShort || this.#refresher.isCancelled) this.#refresher.request()
     if (held === null) return
     // While the missing rows are read, a list that is far shorter would make the page jump.
     if (!isShort || held.rows.length + SPARE_ROWS >= (this.#shown.rows?.length ?? 0)) this.#show(this.#error)
@@ -300,7 +314,7 @@ export class LiveList<Row extends ListRow = ListRow> {
   }
 
   #publish({ rows, hasMore }: ListSnapshot<Row>): void {
-    const [old, error] = [this.#shown, this.#error ?? this.#freshness.error]
+    const [old, error] = [this.#shown, this.#error ?? this.#freshness.error ?? this.#unannounced]
     // An application may rely on getting either rows or an error.
     if (rows === undefined && error === undefined) return
     const isSame = rows?.length === old.rows?.length && !rows?.some((row, at) => row !== old.rows?.[at])
@@ -321,6 +335,7 @@ export class LiveList<Row extends ListRow = ListRow> {
     const fresh = new Prefix<Row>(this.#query)
     try {
       await this.#fill(fresh, signal).catch((error: unknown) => {
+        this.#isCheckDue ||= !isRefusal(error)
         if (!isRefusal(error)) throw error
         fresh.append([], true)
       })
@@ -345,6 +360,8 @@ export class LiveList<Row extends ListRow = ListRow> {
     this.#mustReread = true
     const more = others.length > 0 ? ` Other rows that differ: ${others.length}.` : ''
     const description = `The contract did not announce that row ${first[0]} of the list "${this.#name}" ${first[1]}.${more}`
+    const remedy = 'The network withholds events: use emitTo, or list the topics in "publicevents" of contract.json.'
+    if (this.#withheld !== 'none') this.#unannounced = new HotPocketClientError('refused', `${description} ${remedy}`)
     notify(this.#options.onMismatch, description)
   }
 }

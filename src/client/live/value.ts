@@ -46,7 +46,7 @@ export class LiveValue<Value = unknown> {
         this.#take(messages)
         this.#freshness.take(messages, age)
       },
-      interrupt: (reason) => this.#freshness.doubt(reason),
+      interrupt: (reason) => this.#freshness.interrupt(reason),
       fail: (error) => {
         this.close()
         if (error.code !== 'aborted') report(error)
@@ -77,7 +77,7 @@ export class LiveValue<Value = unknown> {
   #take(messages: StreamMessage[]): void {
     // After a fork, a read under way may wait for a ledger that has been undone.
     if (messages.some(({ type }) => type === 'gap')) this.#refresher.cancel()
-    else if (this.#isSubscribed && !messages.some(({ type }) => type === 'event')) return
+    else if (this.#isSubscribed && !messages.some(({ type }) => type === 'event' || type === 'withheld')) return
     this.#isSubscribed = true
     this.#refresher.request()
   }

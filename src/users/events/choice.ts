@@ -5,7 +5,7 @@
  * Everybody but an integration is a stranger, even with a proven key, because anybody can make a key. Only the contract
  * knows its members, and it names them by addressing an event.
  */
-import { covers, prefixOf, suffixOf } from '../../base/codec/events/topics.ts'
+import { covers, isListed, prefixOf, suffixOf } from '../../base/codec/events/topics.ts'
 import type { PublicKey } from '../../base/model/index.ts'
 import { masksOf, PRIVATE_MASK } from './summaries.ts'
 import type { StreamFormat } from './types.ts'
@@ -32,6 +32,8 @@ export interface Choice extends Wish {
   listed: readonly string[]
   /** The Bloom filter bits of the ledgers that may have such events. */
   masks: readonly number[]
+  /** True if every topic of the subscriber is public. */
+  isWhole: boolean
   /** The cache key, which is equal for equal patterns, formats and public topics. */
   key: string
 }
@@ -48,5 +50,6 @@ export function choose({ patterns, format, user }: Wish, published: PublicTopics
   // filter bit by bit, and so test guesses at the topics that are withheld.
   const masks = masksOf(listed.includes('*') ? patterns : listed.map((each) => (suffixOf(each) === null ? each : '*')))
   if (user !== undefined) masks.push(PRIVATE_MASK)
-  return { patterns, format, user, listed, masks, key: `${format.name} ${published.id} ${patterns}` }
+  const isWhole = patterns.every((own) => isListed(listed, own))
+  return { patterns, format, user, listed, masks, isWhole, key: `${format.name} ${published.id} ${patterns}` }
 }

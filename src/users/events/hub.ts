@@ -8,6 +8,7 @@
  */
 
 import type { Logger } from 'pino'
+import { isListed } from '../../base/codec/events/topics.ts'
 import type { PublicKey } from '../../base/model/index.ts'
 import { FairQueue } from '../../base/util/collections/fair-queue.ts'
 import { Counts, SetMap } from '../../base/util/collections/index.ts'
@@ -51,6 +52,7 @@ export class EventHub implements SubscriptionHost {
   readonly chunks = new Chunks()
   head: Head
   lag: string | null = null
+  withheldSeq = 0
   readonly #options: EventHubOptions
   readonly #withheld: WithheldTopics
   /** Each subscription with the function that forgets it. */
@@ -78,9 +80,9 @@ export class EventHub implements SubscriptionHost {
     this.#options = options
     this.#withheld = new WithheldTopics(options.log)
     this.log = options.eventLog
-    this.head = this.log.head
+    this.head = this.#skipToHead()
     this.log.onAdvance = () => {
-      if (this.#open.size === 0) this.head = this.log.head
+      if (this.#open.size === 0) this.head = this.#skipToHead()
       else this.#workSoon()
     }
   }
@@ -237,7 +239,7 @@ export class EventHub implements SubscriptionHost {
     const ledger = this.log.summaries.isEmpty(seq) ? null : this.log.find(seq)
     if (timeMs === null || ledger === undefined || typeof ledger === 'string') {
       this.wakeAll()
-      this.head = this.log.head
+      this.head = this.#skipToHead()
       return
     }
     this.#index.forEachMatch(ledger?.topics ?? [], (subscription) => subscription.wake())
@@ -247,11 +249,18 @@ export class EventHub implements SubscriptionHost {
     for (const subscription of this.#ahead.get(seq) ?? []) subscription.wake()
     this.#ahead.delete(seq)
     this.head = { seq, timeMs }
-    if (ledger !== null) this.#noteWithheld(ledger.topics)
+    if (ledger !== null) this.#noteWithheld([...ledger.topics])
   }
 
-  #noteWithheld(topics: Iterable<string>): void {
+  /** Any of the skipped ledgers may have a withheld event. */
+  #skipToHead(): Head {
+    this.withheldSeq = this.log.head.seq
+    return this.log.head
+  }
+
+  #noteWithheld(topics: string[]): void {
     const published = this.publicTopics
+    if (topics.some((topic) => !isListed(published?.patterns ?? [], topic))) this.withheldSeq = this.head.seq
     if (published === null) return
     this.#withheld.note(topics, published, (topic) => {
       let isWanted = false

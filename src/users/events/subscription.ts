@@ -11,6 +11,8 @@
  * - `state` is the answer to its read, if it has given one. It comes first, unless there is a cursor, and after each
  *   gap.
  * - `behind` says that this node seems to lack recent ledgers, or is still fetching the old ones after the cursor.
+ * - `withheld` says that the cursor may pass an event that is not public. It does not depend on that event's topic, or a
+ *   stranger could test guesses at it.
  *
  * Invariant: the cursor that a subscriber holds never passes a matching event that it may get (choice.ts), unless the
  * event was sent or a gap was reported.
@@ -48,6 +50,8 @@ export interface SubscriptionHost {
   readonly head: Head
   /** Why this node seems to lack recent ledgers, or null. */
   readonly lag: string | null
+  /** No later ledger up to the head has an event that only integrations get. */
+  readonly withheldSeq: number
   /** Null while the node does not know them. */
   readonly publicTopics: PublicTopics | null
   /** Calls `step` soon. */
@@ -66,6 +70,8 @@ export class ServedSubscription {
   #chosen: { published: PublicTopics; choice: Choice } | null = null
   #reader: Reader
   #cursor: Cursor
+  /** The ledger up to which the subscriber knows of withheld events. */
+  #toldSeq: number
   #hasBegun = false
   #isForked = false
   /** False until the cursor is known to belong to this node's chain, and not to a fork. */
@@ -93,6 +99,7 @@ export class ServedSubscription {
     this.#hub = hub
     this.#reader = { address, masks: [], signal }
     this.#cursor = cursor ?? after(hub.head)
+    this.#toldSeq = this.#cursor.seq
     this.#isChecked = cursor === null
     this.#needsState = cursor === null && readState !== undefined
     subscriber.onOpen?.(() => (this.#isAsleep ? after(hub.head) : this.#cursor))
@@ -136,6 +143,7 @@ export class ServedSubscription {
       this.#addStatus({ type: 'progress', isLive: isCurrent, cursor: formatCursor(this.#cursor) })
       this.#wasLive = isCurrent
     }
+    if (this.subscriber.hearsOfWithheld && this.#outBytes > 0) this.#reportWithheld(choice)
     this.#isAsleep = isLive
     this.#send()
   }
@@ -250,6 +258,14 @@ export class ServedSubscription {
     }
     const cursor = this.#needsState ? {} : { cursor: formatCursor(this.#cursor) }
     this.#addStatus({ type: 'gap', code, reason: reasons[code], ...cursor })
+  }
+
+  /** It goes with the messages that move the cursor, so that a reconnect cannot lose it, and costs no write of its own. */
+  #reportWithheld(choice: Choice | null): void {
+    const seq = Math.min(this.#cursor.seq, this.#hub.head.seq)
+    if (choice?.isWhole !== true && this.#hub.withheldSeq > this.#toldSeq)
+      this.#out.unshift(encodeStatus({ type: 'withheld', seq }, this.subscriber.format))
+    this.#toldSeq = seq
   }
 
   #reportBehind(): void {

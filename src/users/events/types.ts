@@ -44,6 +44,7 @@ export type Status =
   | { type: 'progress'; isLive: boolean; cursor: string }
   | { type: 'gap'; code: GapCode; reason: string; cursor?: string }
   | { type: 'behind'; reason: string }
+  | { type: 'withheld'; seq: number }
   | ({ type: 'refused' } & Refusal)
 
 export interface Refusal {
@@ -72,6 +73,8 @@ export interface Subscriber {
   address: string
   /** The node's own subscription counts against no limit, so that strangers cannot crowd it out. */
   isOwn?: boolean
+  /** Asks for the message `withheld`. */
+  hearsOfWithheld?: boolean | undefined
   /** An integration of this node also gets the events whose topics are not public. */
   isIntegration?: boolean
   /** The key that the subscriber has proven, for the events that are addressed to it. */

@@ -1,6 +1,6 @@
 /**
  * Tells the operator, and through `dev` the developer, of events that a subscriber has asked for and may not get. The
- * subscriber must learn nothing of them, so without this a topic that was left off the list would just seem quiet.
+ * subscriber must not learn their topics, so only this names one that was left off the list.
  */
 import type { Logger } from 'pino'
 import { isListed } from '../../base/codec/events/topics.ts'

@@ -6,6 +6,7 @@ import { drawFilter, ORDERS, RANKS, TITLES } from '../../helpers/list-filters.ts
 import { LiveOffice, type Task } from '../../helpers/live-office.ts'
 import { FIRST_SEED, IS_LONG } from '../../helpers/long.ts'
 import { Random } from '../../sim/random.ts'
+import { startNode } from '../../unit/users/events/rig.ts'
 
 const ADA = 'a'.repeat(64)
 const USERS = [ADA, 'b'.repeat(64), 'c'.repeat(64)]
@@ -402,5 +403,61 @@ describe.for(['list', 'value'])('a live %s that may be out of date', (kind) => {
     office.reconnect()
     await office.commit()
     expect([reasons.at(-1), shown.at(-1), shown.includes('none')]).toEqual([null, '1', false])
+  })
+})
+
+describe('in a closed network without public topics', () => {
+  const NONE = { id: 'none', patterns: [] }
+
+  async function startClosed(): Promise<LiveOffice> {
+    const office = await startWith(1)
+    office.node = startNode(office.node.archive, { findPublicTopics: () => NONE })
+    return office
+  }
+
+  async function addWithheld(office: LiveOffice): Promise<void> {
+    office.sql("INSERT INTO tasks VALUES (2, 'North', 'a', 0)")
+    office.ledger.emit('tasks/changed')
+    await office.commit(1000)
+  }
+
+  it.for([false, true])('a list gets a withheld row and an error, also across a reconnect: %s', async (isLost) => {
+    const office = await startClosed()
+    const { shown } = office.open(ADA)
+    await office.commit()
+    if (isLost) office.disconnect()
+    await addWithheld(office)
+    if (isLost) office.reconnect()
+    await office.commit(20_000)
+    expect(shown().rows?.map(({ id }) => id)).toEqual([2, 1])
+    expect(shown().error?.message).toMatch(/row 2 of the list "tasks".*publicevents/)
+    office.put(taskOf(3))
+    await office.commit()
+    expect([shown().rows?.length, shown().error]).toEqual([3, undefined])
+  })
+
+  it('a value is read again after a withheld event', async () => {
+    const office = await startClosed()
+    const onChange = vi.fn()
+    const value = new LiveValue(office.connect(ADA), 'all', { onChange })
+    await office.commit()
+    await addWithheld(office)
+    await office.commit(20_000)
+    expect(onChange.mock.lastCall?.[0].value).toHaveLength(2)
+    value.close()
+  })
+
+  it('events for integrations cost a list one read for each heartbeat, and show no error', async () => {
+    const office = await startClosed()
+    const { history } = office.open(ADA)
+    await office.commit(60_000)
+    expect(office.reads).toBe(1)
+    for (let ledger = 0; ledger < 10; ledger++) {
+      office.ledger.emit('payments/due')
+      await office.commit(10)
+    }
+    await office.commit(60_000)
+    expect(office.reads).toBe(2)
+    expect(history).toEqual([{ rows: [taskOf(1)], hasMore: false }])
   })
 })

@@ -69,6 +69,17 @@ describe('in a closed network', () => {
     expect(new Set(probes.map(({ story }) => story.join())).size).toBe(1)
   })
 
+  it('the word of a withheld event does not depend on its topic', async () => {
+    const { subscribe, close } = startClosed(listOf('prices/*'))
+    const asking = { user: EVE, hearsOfWithheld: true }
+    const listeners = ['patients/ada', 'patients/bob', 'prices/*'].map((topic) => subscribe([topic], undefined, asking))
+    await pass()
+    close('patients/ada 1\n')
+    await pass(20_000)
+    expect(listeners.map(({ story }) => story)).toEqual([['withheld'], ['withheld'], []])
+    expect(listeners[0]?.heard).toEqual(listeners[1]?.heard)
+  })
+
   it('the log names a topic that a subscriber has missed, once', async () => {
     const { subscribe, close, warn } = startClosed(listOf('prices/*'))
     subscribe(['prices/*', 'invoices/*'], undefined, { user: ADA })
