@@ -2,6 +2,8 @@
  * One table of scenes for the JavaScript client, the Python client and `hp-p2p client`. Each plays every scene against a
  * real node, through proxies of its own, and all must see the same.
  */
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { HotPocketClientError } from '../../src/client/errors.ts'
 import { HotPocketClient } from '../../src/client/node.ts'
@@ -287,6 +289,16 @@ describe('the command', () => {
     }
     expect((await ask('--network', network, '--link', 'x')).stderr).toContain('unproven')
     expect(await ask('--network', network, '--request', 'answer text')).toMatchObject({ code: 0, stderr: '' })
+  })
+
+  it('leaves the receipt alone in a rerun that its ticket stops, and no ticket if it sends nothing', async () => {
+    const [ticket, receipt] = [join(cluster.dir, 'pay.ticket'), join(cluster.dir, 'pay.json')]
+    const pay = (to: string) => command([node.userUrl], '--request', 'answer text', '--ticket', ticket, '--receipt', to)
+    expect([(await pay(join(cluster.dir, 'missing', 'pay.json'))).code, existsSync(ticket)]).toEqual([1, false])
+    expect((await pay(receipt)).code).toBe(0)
+    const saved = readFileSync(receipt, 'utf8')
+    expect(await pay(receipt)).toMatchObject({ code: 3, stderr: expect.stringContaining('nothing was sent') })
+    expect([readFileSync(receipt, 'utf8'), existsSync(`${receipt}.1`)]).toEqual([saved, false])
   })
 
   it('names --link beside the description of a file', async () => {

@@ -9,3 +9,6 @@ export function decodeSavedText(bytes: Uint8Array): string | null {
   if (bytes.includes(0)) return null
   return orElse(() => new TextDecoder('utf-8', { fatal: true }).decode(bytes), null)
 }
+
+/** A CR alone ends a line only in a text without LF, as spreadsheets on a Mac can save it. Elsewhere it is content. */
+export const splitSavedLines = (text: string): string[] => text.split(text.includes('\n') ? /\r?\n/ : '\r')

@@ -8,6 +8,7 @@ import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { type Command, Option } from 'commander'
 import { formatCount } from '../../base/util/format.ts'
+import { splitSavedLines } from '../../base/util/saved-text.ts'
 import { ConfigError } from '../../config/index.ts'
 import { describeStaleRead } from '../../users/reads/service/stale-read.ts'
 import { nameEntropy } from '../debug/check/adapters/entropy.ts'
@@ -70,7 +71,7 @@ type Report = CheckReport & Partial<SettingsReport> & { written?: string }
 const PRINTED_LINE_MAX = 400
 
 async function readInputFile(path: string): Promise<string[]> {
-  const lines = (await readNamedText(path)).split(/\r?\n/).filter((line) => line !== '')
+  const lines = splitSavedLines(await readNamedText(path)).filter((line) => line !== '')
   if (lines.length === 0) throw new CliError(`--inputs ${path} is empty: write one input on each line`)
   return lines
 }

@@ -182,8 +182,9 @@ async function runCalls(
     client.on('notice', ({ notice }) => notice === 'jobs_running' && printNote(`waiting: ${JOBS_RUNNING}`))
   }
   try {
-    if (options.receipt !== undefined) receipts = await ReceiptFile.open(options.receipt)
+    // The ticket's file comes first: if it stops a rerun, the first run's receipts must stay where they are.
     if (options.ticket !== undefined) tickets = await TicketFile.create(options.ticket)
+    if (options.receipt !== undefined) receipts = await ReceiptFile.open(options.receipt)
     const asked = {
       timeoutMs,
       excusesTransfers: true,
@@ -205,6 +206,7 @@ async function runCalls(
       answered++
     }
   } catch (error) {
+    if (!hasSent) await tickets?.discard()
     if (call !== 'read' && answered > 0)
       printNote(
         `stopped at request ${answered + 1} of ${messages.length}: do not repeat those before it, which have run`
@@ -407,11 +409,7 @@ export function addClientCommand(program: Command): void {
     )
     .option('--receipt <file>', 'with --request or --outcome: write the receipts to this file, for `hp-p2p verify`')
     .option('--timeout <seconds>', 'give up when nothing has been executed for this long', seconds, 10)
-    .option(
-      '--recovery <hash>',
-      'accept this recovery; with --network, SEQ:HASH also refuses answers from the ledgers that it abandoned; repeatable',
-      collectNumberedRecovery
-    )
+    .option('--recovery <hash>', 'accept this recovery, given as SEQ:HASH; repeatable', collectNumberedRecovery)
     .option('--json', 'print each output and notice as a JSON line')
     .option('--package <folder>', 'write the JavaScript client library there, as an npm package without the node')
     .option('--python', 'print the Python client library, which is one file')

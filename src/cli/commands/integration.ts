@@ -4,6 +4,7 @@ import { type Command, InvalidArgumentError } from 'commander'
 import { acquireNodeLock } from '../../base/system/directory-lock.ts'
 import { DAY_MS, durationMs } from '../../base/util/duration.ts'
 import { formatCount } from '../../base/util/format.ts'
+import { splitSavedLines } from '../../base/util/saved-text.ts'
 import { shellWord } from '../../base/util/shell-word.ts'
 import { loadConfig } from '../../config/index.ts'
 import { adminPost, adminRequest } from '../../operator/admin-api/index.ts'
@@ -68,7 +69,7 @@ function readNodeKey(text: string): string {
 /** As in curl, `@FILE` stands for the lines of a file, and `@-` for those of the standard input. */
 async function readLines(word: string): Promise<string[]> {
   if (!word.startsWith('@')) return [word]
-  const lines = (await readNamedText(word.slice(1), FILE_BYTES_MAX)).split(/\r?\n/).filter((line) => line.trim() !== '')
+  const lines = splitSavedLines(await readNamedText(word.slice(1), FILE_BYTES_MAX)).filter((line) => line.trim() !== '')
   if (lines.length === 0) throw usageError(`${describeFile(word.slice(1))} is empty`)
   return lines
 }

@@ -2,8 +2,8 @@
  * Sends lines from a pipe or an interactive prompt to a contract, and prints its answers. `client`, `devnet` and `dev`
  * share it. An input is "settled" once the node has reported whether it was executed.
  */
-import { isUtf8 } from 'node:buffer'
 import { createInterface } from 'node:readline'
+import { decodeSavedText, NOT_UTF8, splitSavedLines } from '../../base/util/saved-text.ts'
 import { messageOf } from '../../base/util/thrown.ts'
 import type { HotPocketClient } from '../../client/node.ts'
 import { CliError, EXIT, lostOutput } from '../errors.ts'
@@ -39,18 +39,20 @@ export type Line = [text: string, end: string]
 /** Reads a stream line by line, with backpressure. Throws at a line that is not UTF-8, whose letters would change. */
 export async function* readLines(input: NodeJS.ReadableStream): AsyncGenerator<Line> {
   let number = 0
-  const decode = (parts: Buffer[], end: string): Line => {
-    const bytes = Buffer.concat(parts)
-    const text = bytes.toString().replace(++number === 1 ? /^\ufeff|\r$/g : /\r$/, '')
-    if (isUtf8(bytes)) return [text, bytes.at(-1) === 13 ? `\r${end}` : end]
-    throw new CliError(`line ${number} of the input is not UTF-8: convert it, for example with iconv`)
+  const decode = (parts: Buffer[]): string => {
+    const text = decodeSavedText(Buffer.concat(parts))
+    number++
+    if (text === null) throw new CliError(`line ${number} of the input ${NOT_UTF8}`)
+    return text
   }
+  const toLine = (text: string, end: string): Line =>
+    text.endsWith('\r') ? [text.slice(0, -1), `\r${end}`] : [text, end]
   let parts: Buffer[] = []
   let size = 0
   for await (const chunk of input) {
     let rest = Buffer.from(chunk)
     for (let end = rest.indexOf(10); end >= 0; end = rest.indexOf(10)) {
-      yield decode([...parts, rest.subarray(0, end)], '\n')
+      yield toLine(decode([...parts, rest.subarray(0, end)]), '\n')
       parts = []
       size = 0
       rest = rest.subarray(end + 1)
@@ -59,7 +61,14 @@ export async function* readLines(input: NodeJS.ReadableStream): AsyncGenerator<L
     size += rest.length
     if (size > MAX_LINE_BYTES) throw new Error(`a line is longer than ${MAX_LINE_BYTES} bytes`)
   }
-  if (size > 0) yield decode(parts, '')
+  if (size === 0) return
+  const rest = decode(parts)
+  if (number > 1) return yield toLine(rest, '')
+  // The input had no LF. A command would not take a CR for a line's end.
+  const lines = splitSavedLines(rest)
+  const last = lines.pop() as string
+  for (const line of lines) yield [line, '\n']
+  if (last !== '') yield [last, '']
 }
 
 /** Sends every line of the stream and waits for the answers. Throws with the exit code unless all lines are done. */

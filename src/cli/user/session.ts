@@ -4,7 +4,7 @@
  * failed.
  */
 
-import { decodeText, type Frame, isFrame, NO_ID, splitFrames, tryDecodeText } from '../../base/codec/frames.ts'
+import { type Frame, isFrame, splitFrames, tryDecodeText } from '../../base/codec/frames.ts'
 import { inputIdOf } from '../../base/codec/input-id.ts'
 import { Changes, Emitter } from '../../base/util/collections/index.ts'
 import { formatCount } from '../../base/util/format.ts'
@@ -65,16 +65,6 @@ function formatFrame({ kind, payload }: LineAnswer): string {
   return `${kind === 'error' ? 'error: ' : ''}${formatContent(payload)}`
 }
 
-/** A contract library answers a refused line with a line that begins "error: ", or with a frame if that needs one. */
-function countRefusals({ bytes }: Output): number {
-  let count = 0
-  for (const part of splitFrames(bytes)) {
-    if (!isFrame(part)) count += decodeText(part).match(/(?:^|\n)error: /g)?.length ?? 0
-    else if (part.kind === 'error' && part.id === NO_ID) count++
-  }
-  return count
-}
-
 function describeNotice(notice: Notice): string {
   const { notice: what, reason, seq } = notice
   if (what === 'ledger_void' && seq !== undefined) {
@@ -105,8 +95,6 @@ export class UserSession {
   #sent = 0
   #lost = 0
   readonly #counts: Record<Verdict, number> = { done: 0, refused: 0, inDoubt: 0 }
-  /** The errors in outputs that name no line. Each belongs to one of the lines that count as done. */
-  #looseRefusals = 0
   /** Set while the lines travel as frames. */
   #answers: LineAnswers | null = null
   /** What an output is shown as, if it is not a line's answer. */
@@ -228,9 +216,7 @@ export class UserSession {
    */
   conclude(cause?: unknown): void {
     for (const id of this.#open.keys()) this.#settle(id, 'open')
-    const { inDoubt } = this.#counts
-    const loose = Math.min(this.#looseRefusals, this.#counts.done)
-    const [done, refused] = [this.#counts.done - loose, this.#counts.refused + loose]
+    const { done, refused, inDoubt } = this.#counts
     const counts = { done, inDoubt, refused: refused + Number(cause !== undefined) }
     const exitCode = exitCodeOf((['done', 'refused', 'inDoubt'] as const).filter((verdict) => counts[verdict] > 0))
     if (exitCode === EXIT.ok) return
@@ -273,7 +259,6 @@ export class UserSession {
   #output(output: Output): void {
     const parts = splitFrames(output.bytes)
     const loose = parts.filter((part) => !isFrame(part) || this.#answers?.take(part) !== true)
-    if (this.#answers === null) this.#looseRefusals += countRefusals(output)
     if (loose.length > 0 || parts.length === 0)
       this.show({ kind: this.#looseKind, text: textOf(loose), bytes: output.bytes.length })
     this.events.emit('output', output)

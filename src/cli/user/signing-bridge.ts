@@ -13,21 +13,21 @@ import { encodeReadAnswer, encodeReadRefusal, HEAD_BYTES } from '../../users/web
 
 const BATCH_INPUTS = 64
 const CONCURRENT_READS = 64
-/** An expired input is signed again. The limit is low, because a node that lies about the expiry can use each copy. */
-const ATTEMPTS = 5
+const NORMAL_CLOSURE = 1000
+const EXPIRED = 'the node says that an input has expired, which it cannot prove'
 
 interface Input {
   ordinal: number
   content: Buffer
-  attempts: number
 }
 
 /**
  * Lets the client library, which speaks the protocol of a `pubport`, talk to an `hpport`, which speaks that of
  * HotPocket 0.6. It translates the messages both ways, and signs each input with a nonce and an expiry ledger.
  *
- * Inputs go out in batches. A batch is sent only after every status of the previous one has arrived, so that an input
- * that expired and is signed again stays ahead of the inputs that are still queued.
+ * Each input is signed once. A node that lies about an expiry could run every further copy too, so its word ends the
+ * connection, and leaves the input in doubt. A batch is sent only after every status of the previous one has arrived, so
+ * that no later batch follows such an input.
  */
 export class SigningBridge {
   readonly #socket: WebSocketLike
@@ -74,7 +74,7 @@ export class SigningBridge {
       // The client library judges a marked answer itself.
       this.#send({ type: 'contract_read_request', id: head, content: data.subarray(HEAD_BYTES), stale: true })
     } else {
-      this.#queued.push({ ordinal: this.#ordinal++, content: data, attempts: 0 })
+      this.#queued.push({ ordinal: this.#ordinal++, content: data })
       if (!this.#isSending) this.#beginBatch()
     }
   }
@@ -98,7 +98,7 @@ export class SigningBridge {
   }
 
   #sendBatch(maxSeq: number): void {
-    for (const input of this.#queued.sort((a, b) => a.ordinal - b.ordinal).splice(0, BATCH_INPUTS)) {
+    for (const input of this.#queued.splice(0, BATCH_INPUTS)) {
       // HotPocket's clients take the time as nonce too, so a key can be used with both.
       this.#nonce = Math.max(this.#nonce + 1, Date.now())
       const container = bsonCodec.encode({ input: input.content, nonce: this.#nonce, max_ledger_seq_no: maxSeq })
@@ -112,14 +112,12 @@ export class SigningBridge {
     const hash = Buffer.from(hashBytes).toString('hex')
     const input = this.#sent.get(hash)
     if (input === undefined) return
+    if (reason === 'max_ledger_expired') return void this.#socket.close(NORMAL_CLOSURE, EXPIRED)
     this.#sent.delete(hash)
     const { ordinal, content } = input
     if (status === 'accepted')
       this.#accepted.set(hash, inputIdOf(this.#signer.publicKey, this.#challenge, ordinal, content))
-    else if (reason === 'max_ledger_expired' && input.attempts + 1 < ATTEMPTS) {
-      input.attempts++
-      this.#queued.push(input)
-    } else this.#passNotice({ notice: 'input_refused', input: ordinal, reason })
+    else this.#passNotice({ notice: 'input_refused', input: ordinal, reason })
     if (this.#sent.size === 0) this.#beginBatch()
   }
 

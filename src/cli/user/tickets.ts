@@ -3,7 +3,7 @@
  * sent, so that after a crash or a timeout `--outcome` can learn the result without running the request twice.
  */
 
-import { type FileHandle, open, writeFile } from 'node:fs/promises'
+import { type FileHandle, open, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
@@ -18,17 +18,19 @@ const SHOWN_LENGTH = 2000
 
 /** The file of `client --ticket`, with one ticket in each line. */
 export class TicketFile {
+  private readonly path: string
   private readonly file: FileHandle | null
 
   /** @param file null for standard output */
-  private constructor(file: FileHandle | null) {
+  private constructor(path: string, file: FileHandle | null) {
+    this.path = path
     this.file = file
   }
 
   /** A file that exists is refused: a script that starts again must not repeat a request whose outcome is open. */
   static async create(path: string): Promise<TicketFile> {
     try {
-      return new TicketFile(path === STDIO ? null : await open(path, 'wx', 0o600))
+      return new TicketFile(path, path === STDIO ? null : await open(path, 'wx', 0o600))
     } catch (error) {
       if (errorCodeOf(error) !== 'EEXIST')
         throw new CliError(`nothing was sent, because ${path} cannot be written: ${messageOf(error)}`)
@@ -43,6 +45,11 @@ export class TicketFile {
     if (this.file === null) return await pipeline([`${ticket}\n`], process.stdout, { end: false })
     await this.file.appendFile(`${ticket}\n`)
     await this.file.datasync()
+  }
+
+  /** Call this if nothing was sent. The empty file would stop the next run, which is safe but needless. */
+  async discard(): Promise<void> {
+    if (this.file !== null) await rm(this.path).catch(() => {})
   }
 
   async close(): Promise<void> {

@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events'
 import { Readable } from 'node:stream'
 import { describe, expect, it, vi } from 'vitest'
 import { inputIdOf } from '../../../src/base/codec/input-id.ts'
-import { sendLines, sendOneByOne } from '../../../src/cli/terminal/lines.ts'
+import { readLines, sendLines, sendOneByOne } from '../../../src/cli/terminal/lines.ts'
 import { type Answer, UserSession } from '../../../src/cli/user/session.ts'
 import { type HotPocketClient, HotPocketClientError } from '../../../src/client/node.ts'
 
@@ -46,6 +46,31 @@ function open(): { client: FakeClient; session: UserSession; shown: Answer[] } {
 const MINUTE_MS = 60_000
 
 describe('a scripted user', () => {
+  it('counts a line that has run as done, even if its answer looks like a refusal', async () => {
+    const { client, session, shown } = open()
+    client.onSend = (line) =>
+      setImmediate(() => {
+        client.answer(line)
+        client.settle(0, 1)
+      })
+    await sendOneByOne(session, ['error: out of paper'], MINUTE_MS)
+    expect(shown.map(({ text }) => text)).toEqual(['error: out of paper'])
+  })
+
+  it.for([
+    ['a\rb\r', ['a', 'b']],
+    ['a\r\rb', ['a', '', 'b']],
+    ['10%\r20%\nb\r', ['10%\r20%', 'b']]
+  ] as const)('takes a CR for the end of a line only where there is no LF: %j', async ([input, lines]) => {
+    const read = await Array.fromAsync(readLines(Readable.from([bytes(input)])), ([text]) => text)
+    expect(read).toEqual(lines)
+  })
+
+  it('stops at a line in UTF-16 without a mark', async () => {
+    const input = Readable.from([bytes('Ada\r\n'), Buffer.from('Bob\r\n', 'utf16le')])
+    await expect(Array.fromAsync(readLines(input))).rejects.toThrow(/line 2 of the input .*UTF-16/)
+  })
+
   it('sends one input at a time and waits until each is settled', async () => {
     const { client, session, shown } = open()
     client.onSend = (line) =>
