@@ -49,7 +49,7 @@ function checkRecoveries(named: string[], accepted: readonly string[], url: stri
   const own = accepted.map((recovery) => recovery.toLowerCase().replace(/^\d+:/, ''))
   const hash = named.find((each) => !own.includes(each))
   if (hash !== undefined) {
-    const message = `the network of ${url} was recovered: its validators were replaced without a quorum. If its operators confirm the hash, accept it with --recovery ${hash}, or with the library's option \`recoveries\`. Prefer the SEQ:HASH that they publish`
+    const message = `the network of ${url} was recovered: its validators were replaced without a quorum. If its operators publish SEQ:${hash}, accept that with --recovery, or with the library's option \`recoveries\``
     throw new HotPocketClientError('unaccepted_recovery', message, { url })
   }
   // Such a node would answer reads from the abandoned state, and take inputs that the recovered chain never sees.

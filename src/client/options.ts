@@ -24,8 +24,8 @@ export interface ClientOptions {
    */
   validators?: readonly string[] | undefined
   /**
-   * The recoveries that you accept, each as `HASH` or `SEQ:HASH`. The client refuses a node that names other ones. The
-   * default is none.
+   * The recoveries that you accept, each as `SEQ:HASH`. The client refuses a node that names other ones. The default is
+   * none.
    */
   recoveries?: readonly string[] | undefined
   /**
@@ -92,6 +92,10 @@ export function withDefaults(options: ClientOptions): Settings {
   const given = Object.entries(options).filter(([, value]) => value !== undefined)
   const settings: Settings = { ...CLIENT_DEFAULTS, ...Object.fromEntries(given) }
   settings.lastConnectTimeoutMs = options.connectTimeoutMs ?? settings.lastConnectTimeoutMs
+  const { recoveries = [] } = settings
+  // A proof names only its last recovery. Without numbers, the client cannot tell whether a later one has abandoned that.
+  if (recoveries.length > 1 && !recoveries.every((each) => each.includes(':')))
+    throw new HotPocketClientError('unaccepted_recovery', 'name each recovery as SEQ:HASH')
   if (settings.network === undefined) return settings
   const network = String(settings.network).trim().toLowerCase()
   const id = parseNetworkId(network)

@@ -37,6 +37,7 @@ export function createAdminSource(node: NodeView, consoleLink: AdminSource['cons
   const queries = new Queries(node.reads)
   return {
     id: () => ({ ...idsOf(node), multiaddrs: node.network.addresses() }),
+    recoveries: () => node.ledgers.numberRecoveries(),
     status: () => statusOf(node),
     peers: () => peerRows(node),
     unl: () => viewUnl(node),

@@ -14,6 +14,7 @@ export const USER = { phrase: `${'abandon '.repeat(23)}art`, keyPrefix: '3b6a27b
 /** One request for each route of the admin socket but those below, in an order that leaves a network of four as it was. */
 export const QUESTIONS: Question[] = [
   { method: 'GET', path: '/v1/id' },
+  { method: 'GET', path: '/v1/recoveries' },
   { method: 'GET', path: '/v1/status' },
   { method: 'GET', path: '/v1/peers' },
   { method: 'GET', path: '/v1/state' },

@@ -293,7 +293,10 @@ async function prepare(
   to: Destination
 ): Promise<Target> {
   const { fullNetworkId } = await adminRequest(to.dir, '/v1/id')
-  const target = { network: fullNetworkId, recoveries: await readRecoveries(to.dir) }
+  const hashes = await readRecoveries(to.dir)
+  // A client needs the numbers only of several. With one, operators on release 0.13 still build the same program.
+  const { recoveries } = hashes.length > 1 ? await adminRequest(to.dir, '/v1/recoveries') : { recoveries: hashes }
+  const target = { network: fullNetworkId, recoveries }
   const built = await buildAsOwner(path, options.workDir, (workDir) =>
     build(path, { ...options, target, workDir, nodeDir: to.dir })
   )

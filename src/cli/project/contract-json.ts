@@ -40,7 +40,7 @@ export interface ContractJson extends Record<string, unknown> {
   /**
    * A command that `new` and `deploy` run in place of `build`, for a program that differs between development and a real
    * network. It writes `bin/` and `public/` into the empty folder `$HP_OUT`. `deploy` also sets `HP_NETWORK` to the
-   * network's full id, and `HP_RECOVERIES` to the hashes of its recoveries, with commas between them.
+   * network's full id, and `HP_RECOVERIES` to its recoveries, as the client takes them, with commas between them.
    */
   deploybuild?: string[]
   /**

@@ -13,7 +13,7 @@ import { isSignedBy, proveValidators } from './ledgers.ts'
 import { type Config, taggedHash } from './messages.ts'
 import { fromBase64, parseNoEffectProof } from './parse.ts'
 import { findWeakestSigners, refuseLoneKey } from './trust.ts'
-import { checkSigners, recoveryOption, type VerifyOptions } from './verify.ts'
+import { checkSigners, recoveryOption, refuseUnnumbered, type VerifyOptions } from './verify.ts'
 
 /** @throws ReceiptError unless an honest validator must be among the signers */
 export function checkNoEffectProof(
@@ -70,6 +70,7 @@ export function checkSignedByValidators(
   const { config, recovery, steps } = proveValidators(lineage, networkId, hashes)
   if (recoveries.some(({ seq }) => recovery === null || seq > recovery.seq))
     throw new ReceiptError('abandoned', 'it comes from the ledgers that a recovery abandoned')
+  refuseUnnumbered(recoveries, { recovery })
   const { unl, threshold } = config
   const signers = unl.filter((key, index) => {
     const signature = signatures[index] ?? ''

@@ -89,10 +89,6 @@ export function verifyReceipt(receipt: unknown, options: VerifyOptions): Proven 
   const proven = checkReceipt(receipt, options)
   if (parseNetworkId(options.network)?.named === null && options.validators === undefined)
     throw new ReceiptError('other_validators', BARE_ID_PROVES_NOTHING)
-  for (const { seq, hash } of options.recoveries?.map(recoveryOption) ?? []) {
-    if (seq > 0 || hash === proven.recovery?.hash) continue
-    throw new ReceiptError('recovery', `a recovery may have abandoned its ledger: name its number too, as SEQ:${hash}`)
-  }
   return proven
 }
 
@@ -114,6 +110,7 @@ export function checkReceipt(receipt: unknown, options: VerifyOptions): Proven {
     throw new ReceiptError('altered', reason)
   }
   const { seq, timeMs } = parsed.ledger
+  refuseUnnumbered(recoveries, ledger)
   const passed = recoveries.find((known) => known.seq <= seq + 1 && known.seq > (ledger.recovery?.seq ?? 0))
   if (passed !== undefined)
     throw new ReceiptError('abandoned', `its ledger was abandoned by the recovery at ledger ${passed.seq}`)
@@ -190,4 +187,15 @@ function hexOption(value: unknown, name: string): string {
 export function recoveryOption(text: string): { seq: number; hash: Hash } {
   const [, seq = '0', hash] = /^(?:(\d{1,15}):)?(.*)$/.exec(text) ?? []
   return { seq: Number(seq), hash: hexOption(hash, 'the hash of a recovery') }
+}
+
+/** Without its number, nothing tells which ledgers a recovery has abandoned. So only a proof that rests on it counts. */
+export function refuseUnnumbered(
+  recoveries: { seq: number; hash: Hash }[],
+  { recovery }: Pick<ProvenLedger, 'recovery'>
+): void {
+  for (const { seq, hash } of recoveries) {
+    if (seq > 0 || hash === recovery?.hash) continue
+    throw new ReceiptError('recovery', `a recovery may have abandoned its ledger: name its number too, as SEQ:${hash}`)
+  }
 }

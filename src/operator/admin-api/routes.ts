@@ -74,6 +74,10 @@ export const READS = {
     doc: "The node's public key, peer id and addresses, and the network's id.",
     answer: (source) => source.id()
   },
+  '/v1/recoveries': {
+    doc: "The recoveries in the node's chain, each as `SEQ:HASH`.",
+    answer: async (source) => ({ recoveries: await source.recoveries() })
+  },
   '/v1/status': {
     doc: 'How the node is doing, as `hp-p2p status --json` prints it.',
     answer: (source) => source.status()

@@ -252,6 +252,7 @@ export type LedgerRef = number | Hash | 'latest'
 /** A running node as its operator sees it; the composition root implements it. */
 export interface AdminSource extends AdminOperations {
   id(): NodeId
+  recoveries(): Promise<string[]>
   status(): NodeStatus
   peers(): PeerRow[]
   unl(): UnlView

@@ -145,6 +145,16 @@ export abstract class LedgerReader {
     return entry === null ? null : seq
   }
 
+  /** The named recoveries that this chain has, each as `SEQ:HASH`. */
+  async numberRecoveries(): Promise<string[]> {
+    const numbered: string[] = []
+    for (const hash of this.recoveries) {
+      const seq = await this.table.seqOf(hash)
+      if (seq !== null) numbered.push(`${seq}:${hash}`)
+    }
+    return numbered
+  }
+
   /** Returns the named recovery that the index has at `seq`. This works even if its record is damaged. */
   async findRecovery(seq: number): Promise<Hash | null> {
     for (const hash of this.recoveries) if ((await orNull(this.table.seqOf(hash))) === seq) return hash

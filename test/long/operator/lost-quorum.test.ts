@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import type { RecoveryReport } from '../../../src/node/index.ts'
 import type { DoctorReport } from '../../../src/operator/admin-api/index.ts'
+import { adminRequest } from '../../../src/operator/admin-api/index.ts'
 import { callCli, callJson } from '../../helpers/call-cli.ts'
 import { runCli } from '../../helpers/cli.ts'
 import { Cluster } from '../../helpers/cluster.ts'
@@ -77,7 +78,7 @@ it('the survivors of a lost quorum continue the chain, for those who name the re
   await newest.start()
   await expectTold(lost, `--accept ${recovery} --discard`)
   for (const node of [newest, behind]) await node.waitFor('ledgers', (now) => now.seq > lastSeq + 1)
-  expect(await ask(behind, 'note refused', [])).toContain(`--recovery ${recovery}`)
+  expect(await ask(behind, 'note refused', [])).toContain(`SEQ:${recovery}`)
   expect(await ask(behind, 'note after', [numbered])).toBe('noted after\n')
 
   await lost.stop()
@@ -118,6 +119,9 @@ it('the survivors of a lost quorum continue the chain, for those who name the re
   await callJson([...alone, '--accept', second])
   await newest.start()
   await newest.waitFor('ledgers', ({ sync }) => sync === 'synced')
-  expect(await ask(newest, 'count', [recovery])).toContain(`--recovery ${second}`)
-  expect(await ask(newest, 'count', [recovery, second])).toBe('4 notes\n')
+  expect(await ask(newest, 'count', [recovery])).toContain(`SEQ:${second}`)
+  expect(await ask(newest, 'count', [recovery, second])).toContain('SEQ:HASH')
+  const { recoveries } = await adminRequest(newest.dir, '/v1/recoveries')
+  expect(recoveries).toEqual([numbered, expect.stringContaining(`:${second}`)])
+  expect(await ask(newest, 'count', recoveries)).toBe('4 notes\n')
 })

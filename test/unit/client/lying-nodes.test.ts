@@ -54,13 +54,14 @@ describe('a client that knows its network', () => {
     expect(await (await startNaming(recovered, [hash]))([hash])).toBe('A')
   })
 
-  it('believes no branch that a second recovery gave up, if it knows the number', async () => {
+  it('believes no branch that a second recovery gave up, and so needs the numbers', async () => {
     const [abandoned, recovered] = [new PaperNodes(), new PaperNodes()]
     abandoned.network.recover(SIGNERS.slice(0, 2))
     const hashes = [2, 1].map((count) => recovered.network.recover(SIGNERS.slice(0, count)).hash)
     const accepted = hashes.map((hash, index) => `${index + 1}:${hash}`)
     expect(await (await startNaming(abandoned, hashes))(accepted)).toBe('bad_answer')
     expect(await (await startNaming(recovered, hashes))(accepted)).toBe('A')
+    await expect((await startNaming(abandoned, hashes))(hashes)).rejects.toThrow('SEQ:HASH')
   })
 })
 

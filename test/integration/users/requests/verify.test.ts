@@ -113,8 +113,10 @@ async function play(
       threshold: { threshold: 167 - config.threshold },
       deploy: { program: network.tip.hash }
     }
-    if (kind === 'recovery') recoveries.push(network.recover(signers).hash)
-    else network.close({ config: { ...config, ...changes[kind] } })
+    if (kind === 'recovery') {
+      const { hash, header } = network.recover(signers)
+      recoveries.push(`${header.seq}:${hash}`)
+    } else network.close({ config: { ...config, ...changes[kind] } })
   }
   return { early, late: await ask(), options: { network: network.id, recoveries } }
 }
@@ -341,9 +343,9 @@ describe('a recovery', () => {
     ]
     const verdicts = (...recoveries: string[]) =>
       receipts.map((receipt) => verdictOf(receipt, { network: network.id, recoveries }))
-    expect(verdicts(hash)).toEqual(['proven', 'proven', 'proven', 'proven'])
+    expect(verdicts(hash)).toEqual(['recovery', 'proven', 'proven', 'recovery'])
     expect(verdicts()).toEqual(['proven', 'recovery', 'recovery', 'proven'])
-    expect(verdicts(PROGRAM)).toEqual(['proven', 'recovery', 'recovery', 'proven'])
+    expect(verdicts(PROGRAM)).toEqual(['recovery', 'recovery', 'recovery', 'recovery'])
     expect(verdicts(`${header.seq}:${hash}`)).toEqual(['proven', 'proven', 'proven', 'abandoned'])
     expect(() => checkReceipt(receipts[2], { network: network.id })).toThrow(hash)
   })

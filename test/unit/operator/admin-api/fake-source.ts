@@ -159,6 +159,7 @@ export function createFakeSource(change: Partial<AdminSource> = {}): AdminSource
       contractId: 'test',
       multiaddrs: []
     }),
+    recoveries: async () => [],
     status: () => STATUS,
     peers: () => [],
     unl: () => UNL,
