@@ -129,7 +129,7 @@ describe('an approval by the command line', () => {
       }
     })
     const keys = [OTHER, '12'.repeat(32)]
-    const { code, out } = await callCli(['unl', 'add', dir, ...keys, OTHER, '--json'])
+    const { code, out } = await callCli(['unl', 'add', dir, ...keys, '--json'])
     expect([code, JSON.parse(out)]).toMatchObject([0, { inForce: false, validators: keys.map((key) => ({ key })) }])
     expect((await finishCli(startCli(['unl', 'add', ...keys], { HP_P2P_DIR: dir }))).code).toBe(0)
     expect((await callCli(['unl', 'add', dir, OTHER, 'mistyped', HASH])).code).toBe(2)
