@@ -41,7 +41,7 @@ export interface Runtimes {
 /**
  * Lists what these programs need that lies neither in the system nor in `dir`.
  *
- * @param granted the paths that the operator shows, which are part of the result
+ * @param granted the paths that the operator shows, which the result covers
  */
 export function findRuntimes(programs: string[], dir: string, granted: readonly string[] = []): Runtimes {
   const environments = granted.filter((path) => kindOf(join(path, VENV_FILE)) !== null)
@@ -66,14 +66,29 @@ export function findRuntimes(programs: string[], dir: string, granted: readonly 
   const parts = prefixesOf(all)
     .filter((prefix) => ![prefix, realPathOrNull(prefix) ?? prefix].some((path) => isWithin(path, realDir ?? dir)))
     .flatMap(partsOf)
-  const wanted = [...new Set([...[...files, ...parts].filter(isMissing), ...granted])]
-  const isCovered = (path: string) => wanted.some((other) => other !== path && isWithin(path, other))
+  const asked = [...[...files, ...parts].filter(isMissing), ...granted]
+  // bwrap cannot mount on a symlink in a folder that it already shows. Such a link works once its target is shown.
+  const targets = granted
+    .filter((path) => liesInAny(path, asked))
+    .flatMap(findLinkTarget)
+    .filter(isMissing)
+  const wanted = [...new Set([...asked, ...targets])]
+  const isCovered = (path: string) => liesInAny(path, wanted)
   const links = all.filter((path) => isLink(path) && isMissing(path) && !isCovered(path) && !wanted.includes(path))
   return {
     programs: all,
-    paths: wanted.filter((path) => !isCovered(path) || granted.includes(path)),
+    paths: wanted.filter((path) => !isCovered(path)),
     links: links.map((at) => ({ at, to: realPathOrNull(at) ?? at }))
   }
+}
+
+const liesInAny = (path: string, others: string[]): boolean =>
+  others.some((other) => other !== path && isWithin(path, other))
+
+/** Lists what a path leads to, if that is elsewhere. */
+function findLinkTarget(path: string): string[] {
+  const real = realPathOrNull(path)
+  return real === null || real === path ? [] : [real]
 }
 
 /**

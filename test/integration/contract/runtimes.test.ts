@@ -84,6 +84,12 @@ describe('runtimes in the sandbox', IN_SANDBOX, () => {
     expect(await shell(`cat ${root}/tool/lib/a >&6; printf hidden >&6`, sight)).toBe('hidden')
   })
 
+  it('are shown if the operator grants a folder, and also the symlinks in it', async () => {
+    const root = makeTree({ 'tool/a': 'a', 'tool/near': '->a', 'tool/far': '->ROOT/other/b', 'other/b': 'b' })
+    const paths = ['tool', 'tool/near', 'tool/far'].map((path) => join(root, path))
+    expect(await shell(`cat ${root}/tool/near ${root}/tool/far >&6`, { sandbox: { paths } })).toBe('ab')
+  })
+
   it('are mounted through no symlink, which bubblewrap 0.8 cannot follow', () => {
     const dir = mkdtempSync('/var/tmp/hp-runtime-')
     onCleanup(() => rmSync(dir, { recursive: true }))
