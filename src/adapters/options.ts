@@ -210,6 +210,8 @@ export const OPTIONS = {
   data: { ...listOf(DATA_PATHS_MAX, (path) => isDataPath(String(path)), 'paths in bin/'), isInternal: true },
   /** `deploy` sets this when it replaces nothing but the adapter, or when the command names a new port. */
   portrule: { ...oneOf(...PORT_RULES), adapter: 'http', isInternal: true },
+  /** The commands set this for a program such as `python3.15`, which the node then looks up on its own PATH. */
+  nodepython: { ...SWITCH, isInternal: true },
   /** `check` sets this for the run in which it finds out what the program needs. */
   survey: { ...SWITCH, isInternal: true },
   /** `check` sets this to count the server's starts. */

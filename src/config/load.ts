@@ -14,6 +14,7 @@ import { WIRE } from '../base/model/wire.ts'
 import { describeSpan, durationMs, spellOutAmbiguous } from '../base/util/duration.ts'
 import { adviseOnNotExecutable, findInPath, isExecutable } from '../base/util/executable.ts'
 import { isReachable, statOrNull } from '../base/util/files.ts'
+import { describeMissingPython, findInstalledCommand, pythonVersionIn } from '../base/util/interpreters.ts'
 import { errorCodeOf, messageOf } from '../base/util/thrown.ts'
 import { readTlsFile } from '../base/util/tls-files.ts'
 import { fitReads, shareMemory } from './contract-memory.ts'
@@ -41,7 +42,7 @@ export interface LoadOptions extends SettingsOptions {
 async function resolveBinary(written: string, dir: string): Promise<string> {
   const path = resolve(dir, written)
   if (written.includes('/') || (await isReachable(path))) return path
-  return findInPath(written) ?? path
+  return findInstalledCommand(written) ?? path
 }
 
 async function checkBinary(written: string, path: string, report: Report): Promise<void> {
@@ -49,6 +50,8 @@ async function checkBinary(written: string, path: string, report: Report): Promi
   if (/^(\.\/)?state\//.test(written)) return
   const found = await stat(path).catch((error: unknown) => errorCodeOf(error) ?? 'EIO')
   if (typeof found === 'string') {
+    if (pythonVersionIn(written) !== null)
+      return report('binary-missing', 'binary', `${describeMissingPython(written)}: install it, or correct the PATH`)
     const inHome = written.startsWith('~/') ? join(homedir(), written.slice(2)) : null
     const isInHome = inHome !== null && isExecutable(inHome)
     const elsewhere = isInHome ? inHome : findInPath(written.slice(written.lastIndexOf('/') + 1))

@@ -1,8 +1,9 @@
 /** Locates the contract's executable before it is started, and explains why a version manager's shim fails there. */
 
 import { statSync } from 'node:fs'
-import { basename, dirname, isAbsolute, resolve } from 'node:path'
+import { basename, isAbsolute, resolve } from 'node:path'
 import { adviseOnNotExecutable, findInPath, isExecutable } from '../base/util/executable.ts'
+import { isShim } from '../base/util/interpreters.ts'
 import { orElse } from '../base/util/thrown.ts'
 import { ContractError } from './errors.ts'
 
@@ -37,7 +38,7 @@ const NOT_STARTED: (number | null)[] = [126, 127]
 
 /** The shims of pyenv, rbenv and asdf need their manager's files and the user's home, which a contract lacks. */
 export function checkShim(binary: string, exitCode: number | null): string | null {
-  if (!NOT_STARTED.includes(exitCode) || basename(dirname(binary)) !== 'shims') return null
+  if (!NOT_STARTED.includes(exitCode) || !isShim(binary)) return null
   const name = basename(binary)
   return `${name} is a shim of a version manager such as pyenv: set "binary" to the real program, such as /usr/bin/${name}`
 }

@@ -9,6 +9,7 @@ import { findEditionIn } from '../base/compat/edition.ts'
 import type { Hash, PublicKey } from '../base/model/index.ts'
 import { describeProgramFault } from '../base/model/program-fault.ts'
 import { BoundedMap } from '../base/util/collections/index.ts'
+import { locateAdaptedPython } from './adapted-python.ts'
 import { ContractError } from './errors.ts'
 import { runFdList } from './fdlist/run.ts'
 import { HotPocketInterface } from './hotpocket/run.ts'
@@ -274,8 +275,8 @@ export class ContractRunner {
     const { program } = execution
     const { binary, args } = program ?? options
     const env = { ...pythonVariables(execution.config), ...trialVariables(execution, options), ...this.#env }
-    const added = { ...traced, ...programVariables(program ?? options) }
-    const spec = { binary, args, programHash: program?.hash, dir: options.dir, env, limits: this.#limits, ...added }
+    const added = { ...locateAdaptedPython(args), ...traced, ...programVariables(program ?? options) }
+    const spec = { binary, programHash: program?.hash, dir: options.dir, env, limits: this.#limits, ...added }
     const onStarted = () => {
       this.#line = partyLine
       for (const message of this.#earlyMessages.begin(execution.seq, execution.lcl)) partyLine.receive(message)

@@ -28,6 +28,7 @@ import { checkBudget } from '../governance/programs/budget.ts'
 import { findDeployedBinary } from '../governance/programs/command.ts'
 import { checkReplaceable } from '../governance/programs/folders.ts'
 import { commandOf, readManifest } from '../governance/programs/published.ts'
+import { findMissingPython } from '../governance/programs/python.ts'
 import { AdminError, type DeploymentsView, type ProgramView } from './admin-api/index.ts'
 import type { NodeView } from './node-view.ts'
 
@@ -72,6 +73,8 @@ export async function prepareApproval(node: NodeView, hash: Hash): Promise<void>
   }
   const manifest = await programs.fetcher.program(hash, signal).catch(refuse)
   const command = await findDeployedBinary(manifest, commandOf(config).binary)
+  const missing = findMissingPython({ binary: command, args: manifest.args })
+  if (missing !== null) throw new AdminError('bad-request', `this node cannot run the program: ${missing}: install it`)
   try {
     resolveBinary(command.startsWith('state/') ? config.dir : programs.store.rootOf(hash), command, CONTRACT_PATH)
   } catch {

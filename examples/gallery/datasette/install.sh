@@ -4,9 +4,7 @@ set -eu
 [ -e .installed ] && exit
 mkdir -p bin/plugins state
 
-# Compiled modules must fit the system's Python, which the node starts, and not that of pyenv or a virtual environment.
-python=$(PATH=/usr/local/bin:/usr/bin:$PATH command -v python3)
-python3 -m pip --python "$python" install --quiet --no-compile --no-deps --target bin \
+python3 -m pip install --quiet --no-compile --no-deps --target bin \
   datasette==0.65.8 \
   Jinja2==3.1.6 MarkupSafe==3.0.4 PyYAML==6.0.5 aiofiles==25.1.0 anyio==4.17.0 asgi-csrf==0.11 asgiref==3.14.1 \
   certifi==2026.10.19.post1 click==8.5.1 click-default-group==1.2.4 flexcache==0.3 flexparser==0.4 h11==0.16.0 \

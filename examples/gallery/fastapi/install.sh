@@ -5,9 +5,7 @@ set -eu
 [ -e .installed ] && exit
 mkdir -p bin state
 
-# Compiled modules must fit the system's Python, which the node starts, and not that of pyenv or a virtual environment.
-python=$(PATH=/usr/local/bin:/usr/bin:$PATH command -v python3)
-python3 -m pip --python "$python" install --quiet --no-compile --no-deps --target bin \
+python3 -m pip install --quiet --no-compile --no-deps --target bin \
   fastapi==0.169.1 sqlmodel==0.0.53 \
   Jinja2==3.1.6 MarkupSafe==3.0.4 PyYAML==6.0.5 Pygments==2.21.1 SQLAlchemy==2.1.10 agent-detector==2.0.0 \
   annotated-doc==0.0.7 annotated-types==0.8.0 anyio==4.16.0 certifi==2026.10.19.post1 charset-normalizer==3.5.3 \

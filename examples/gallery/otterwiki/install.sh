@@ -4,9 +4,7 @@ set -eu
 [ -e .installed ] && exit
 mkdir -p bin state
 
-# Compiled modules must fit the system's Python, which the node starts, and not that of pyenv or a virtual environment.
-python=$(PATH=/usr/local/bin:/usr/bin:$PATH command -v python3)
-python3 -m pip --python "$python" install --quiet --no-compile --no-deps --target bin \
+python3 -m pip install --quiet --no-compile --no-deps --target bin \
   otterwiki==2.26.1 gunicorn==27.0.1 packaging==26.4 \
   Flask-Login==0.6.3 Flask-Mail==0.10.0 Flask-SQLAlchemy==3.1.1 Flask-WTF==1.2.2 Flask==3.1.3 GitPython==3.2.1 \
   Jinja2==3.1.6 MarkupSafe==3.0.4 PyYAML==6.0.2 Pygments==2.20.0 SQLAlchemy==2.0.36 WTForms==3.3.2 Werkzeug==3.1.9 \
@@ -28,7 +26,7 @@ if not os.path.isdir(REPOSITORY):
 END
 
 cd state
-PYTHONPATH=../bin OTTERWIKI_SETTINGS=../settings.cfg "$python" -B - <<'END'
+PYTHONPATH=../bin OTTERWIKI_SETTINGS=../settings.cfg python3 -B - <<'END'
 from otterwiki.server import app, db
 from otterwiki.auth import SimpleAuth, generate_password_hash
 

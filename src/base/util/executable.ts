@@ -46,6 +46,10 @@ export function isExecutable(path: string): boolean {
 }
 
 /** Skips relative entries of the search path, because the working directory may hold a contract's files. */
-export function findInPath(name: string, searchPath = process.env.PATH ?? ''): string | null {
-  return which.sync(name, { path: searchPath, all: true, nothrow: true })?.find(isAbsolute) ?? null
+export function findAllInPath(name: string, searchPath = process.env.PATH ?? ''): string[] {
+  return which.sync(name, { path: searchPath, all: true, nothrow: true })?.filter(isAbsolute) ?? []
+}
+
+export function findInPath(name: string, searchPath?: string): string | null {
+  return findAllInPath(name, searchPath)[0] ?? null
 }

@@ -140,7 +140,7 @@ async function createWithProgram(
         await moveSeedDataToState(program.manifest, dir)
         signal.throwIfAborted()
       })
-      for (const note of program.notes) printNote(printable(note))
+      for (const note of new Set(program.notes)) printNote(printable(note))
     })
   )
 }

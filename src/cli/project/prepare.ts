@@ -55,6 +55,7 @@ import { findInitialStateFaults, holdsStoreLibrary } from './initial-state-fault
 import { withListFiles } from './list-files.ts'
 import { listStrayConfigs, refuseArchives, refuseSecretKeys } from './node-keys.ts'
 import { adviseOnOldPage, withPage } from './public-folder.ts'
+import { describeChosenPython, pinPython } from './python.ts'
 import {
   applyOptions,
   type CommandOptions,
@@ -123,6 +124,7 @@ export async function prepareProgram(named: string, options: PrepareOptions): Pr
   const manifest = { ...program.manifest, files: program.manifest.files.filter(({ path }) => !strays.includes(path)) }
   if (strays.length > 0)
     notes.push(`warning: the program omits ${listSome(strays)}, because every peer could fetch a node's key there`)
+  notes.push(...describeChosenPython(manifest, program.root ?? '.', options.replaces !== undefined))
   const code = manifest.files.filter(({ link }) => link === undefined).map(({ path }) => sourceOf(path))
   const data = initialState === null ? [] : [...initialState.taken].map((path) => placeOf(initialState, path))
   const places = [...new Set(code), ...data]
@@ -174,7 +176,7 @@ async function prepareLone(named: string, name: AdapterName, options: PrepareOpt
   const { binargs, signal, changes = {} } = options
   const adapter = { name, options: { ...changes.adapteroptions, ...(changes.data && { data: changes.data }) } }
   const { command: plain, files } = await findLoneProgram(named, binargs)
-  const command = { ...plain, settings: settingsOf(changes, options) }
+  const command = { ...(await pinPython(plain, null, options.replaces)), settings: settingsOf(changes, options) }
   const listings = await Promise.all(files.map(async (file) => list(file, [await realpath(file)], signal)))
   const listing = mergeListings(...listings)
   checkCommand(command, listing, 'name each file by its path here', true)
@@ -256,7 +258,8 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
     args: json.binargs,
     settings: settingsOf({ ...json, adapter: 'none' }, options)
   }
-  const command = await applyOptions(written, { ...options, adapter: choice ?? 'none' }, folder, listing)
+  const applied = await applyOptions(written, { ...options, adapter: choice ?? 'none' }, folder, listing)
+  const command = await pinPython(applied, folder, options.replaces)
   await checkStaysInProgram(command, root)
   checkCommand(
     command,

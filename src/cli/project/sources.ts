@@ -1,6 +1,8 @@
 import { basename } from 'node:path'
 import { Fingerprint, findChanged, type Snapshot } from './fingerprint.ts'
+import { VERSION_FILE } from './python.ts'
 
+const SETTINGS = ['contract.json', VERSION_FILE]
 /** These folders hold a build's results and dependencies, or the page. */
 const NOT_SOURCES = ['bin', 'client', 'node_modules', 'public', 'target']
 /** Editors, version control and interpreters write these beside the sources. */
@@ -17,7 +19,7 @@ const REPEATS = { unknown: 2, edited: 4 }
  * output, so the build is repeated. If the file keeps changing, it counts as an output.
  */
 export class Sources {
-  /** Without a build, only contract.json is a source. */
+  /** Without a build, only the settings are sources. */
   #hasBuild = true
   readonly #fingerprint: Fingerprint
   #last: Snapshot | null = null
@@ -26,8 +28,10 @@ export class Sources {
   #repeats = 0
 
   constructor(folder: string) {
-    this.#fingerprint = new Fingerprint(folder, (path) =>
-      this.#hasBuild ? !NOT_SOURCES.includes(path) && !LITTER.test(basename(path)) : path === 'contract.json'
+    this.#fingerprint = new Fingerprint(
+      folder,
+      (path) =>
+        SETTINGS.includes(path) || (this.#hasBuild && !NOT_SOURCES.includes(path) && !LITTER.test(basename(path)))
     )
   }
 

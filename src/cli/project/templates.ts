@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { PACKAGE_DIR } from '../../base/util/package.ts'
 import { CliError } from '../errors.ts'
 import { type LibraryName, type ProjectFiles, renderLibraries, VENDORED } from './libraries.ts'
+import { chooseNewVersion, LIBRARY_PYTHON } from './python.ts'
 
 export interface Template {
   /** The programs that build and run the contract. `needs` describes them to the user. */
@@ -60,13 +61,14 @@ export const TEMPLATES = {
   },
   python: {
     tools: ['python3'],
-    needs: 'Python 3.8 or later',
+    needs: `Python ${LIBRARY_PYTHON} or later`,
     source: 'bin/contract.py',
     library: 'bin/hp_contract.py',
     test: 'python3 -m unittest',
     ignored: ['__pycache__/'],
     libraries: ['python'],
     packages:
+      'Every node runs the version of Python that `.python-version` names.\n' +
       'To use packages, list them in `requirements.txt`, and run `pip install --target bin -r requirements.txt`.'
   },
   go: {
@@ -115,6 +117,7 @@ export async function renderProject(name: string, language: TemplateName, withCl
     source,
     library,
     test,
+    ...(language === 'python' && { python: chooseNewVersion() }),
     ignored: `${ignored.join('\n')}\n`,
     packages: paragraph(packages),
     client: paragraph(withClient ? CLIENT_WORDS : page)

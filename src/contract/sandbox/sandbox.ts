@@ -32,6 +32,7 @@ export interface SandboxStart
   extends Pick<LayoutOptions, 'binary' | 'workDir' | 'view'>,
     Pick<LaunchOptions, 'method' | 'program' | 'givenFds'> {
   args: string[]
+  interpreter?: string
   /** This is set if `binary` comes from the network. */
   agreedEnv?: Record<string, string>
   programHash?: string | undefined
@@ -170,7 +171,8 @@ export class Sandbox {
     // A contract that names its own program could otherwise have any file of the machine mounted.
     const binary = start.agreedEnv === undefined ? start.binary : process.execPath
     const { dir, secretPaths } = this.#config
-    const runtimes = findRuntimes(this.#findPrograms(binary, start), dir, this.#paths)
+    const programs = this.#findPrograms(binary, start).concat(start.interpreter ?? [])
+    const runtimes = findRuntimes(programs, dir, this.#paths)
     return buildLayout({
       dir,
       binary,

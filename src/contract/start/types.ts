@@ -16,6 +16,8 @@ export interface StartSpec {
   /** A path that is absolute, or relative to the working directory. */
   binary: string
   args: string[]
+  /** The interpreter that an adapter starts, if the node has found it on its PATH. The sandbox shows its runtime. */
+  interpreter?: string
   /** A deployed program gets a new sandbox, because it may need another interpreter under the same command. */
   programHash?: string | undefined
   dir: string

@@ -24,6 +24,7 @@ import {
   statOrNull,
   withTempDir
 } from '../../base/util/files.ts'
+import { findInstalledCommand, isShim } from '../../base/util/interpreters.ts'
 import { NodeError } from '../../base/util/node-error.ts'
 import { SetAside } from '../../base/util/set-aside.ts'
 import { errorCodeOf } from '../../base/util/thrown.ts'
@@ -243,5 +244,6 @@ export async function findProgram(
 async function findOriginalBinary(config: NodeConfig): Promise<string> {
   const { binary } = commandOf(config)
   if (binary.includes('/') || (await isReachable(join(config.dir, binary)))) return binary
-  return await findDeployedBinary({ binary, args: [] }, '')
+  const found = findInstalledCommand(binary)
+  return found !== null && !isShim(found) ? found : await findDeployedBinary({ binary, args: [] }, '')
 }

@@ -3,11 +3,13 @@
  * may name an interpreter such as `python3`, or an absolute path that does not exist here.
  */
 
-import { basename, dirname, isAbsolute } from 'node:path'
+import { basename, isAbsolute } from 'node:path'
 import { findInPath } from '../../base/util/executable.ts'
 import { isFile, isReachable } from '../../base/util/files.ts'
+import { findInstalledCommand, isShim } from '../../base/util/interpreters.ts'
 import { CONTRACT_PATH } from '../../contract/process/command.ts'
 import type { ProgramCommand } from './manifest.ts'
+import { findMissingPython } from './python.ts'
 
 /** Falls back to a lookup on PATH, with a warning, if the contract's program is missing on this machine. */
 async function chooseCommand({ binary }: ProgramCommand): Promise<{ command: string; warnings: string[] }> {
@@ -23,8 +25,10 @@ async function chooseCommand({ binary }: ProgramCommand): Promise<{ command: str
  */
 export async function chooseJoinedCommand(program: ProgramCommand): Promise<{ command: string; warnings: string[] }> {
   const { command, warnings } = await chooseCommand(program)
+  const missing = findMissingPython(program)
+  if (missing !== null) return { command, warnings: [`the contract cannot run here, because ${missing}: install it`] }
   if (command.includes('/')) return { command, warnings }
-  const onPath = findInPath(command)
+  const onPath = findInstalledCommand(command)
   const found = await findDeployedBinary({ ...program, binary: command }, '')
   if (found === command) warnings.push(`the contract needs ${command}, which is not on PATH: install it`)
   return { command: found === onPath ? command : found, warnings }
@@ -48,7 +52,7 @@ export async function findDeployedBinary(program: ProgramCommand, original: stri
   if (command.includes('/')) return command
   if (await isInstalledAs(command, original)) return original
   const onPath = findInPath(command)
-  // The shims of version managers such as pyenv cannot start a contract.
-  if (onPath !== null && basename(dirname(onPath)) !== 'shims') return onPath
-  return findInPath(command, CONTRACT_PATH) ?? onPath ?? command
+  // The system's comes before a version manager's in every release, so that an upgrade changes no interpreter.
+  const ofSystem = onPath === null || isShim(onPath) ? findInPath(command, CONTRACT_PATH) : null
+  return ofSystem ?? findInstalledCommand(command) ?? command
 }

@@ -9,6 +9,7 @@ import { realpath } from 'node:fs/promises'
 import { basename, isAbsolute, join } from 'node:path'
 import { adaptedOf } from '../../adapters/arguments.ts'
 import { messageOf, orElse } from '../../base/util/thrown.ts'
+import { findAskedPython, findNodePython } from '../../contract/adapted-python.ts'
 import { resolveBinary } from '../../contract/binary.ts'
 import { CONTRACT_PATH } from '../../contract/process/command.ts'
 import { findMissingProgram, findPrograms } from '../../contract/sandbox/programs.ts'
@@ -19,22 +20,29 @@ function findExecutables([binary = '', ...args]: readonly string[], dir: string)
   return orElse(() => findPrograms(resolveBinary(dir, binary, CONTRACT_PATH), dir, CONTRACT_PATH, args), [])
 }
 
-interface Program {
+export interface Command {
   binary: string
   args: readonly string[]
 }
 
-function listCommands({ binary, args }: Program): (readonly string[])[] {
-  const adapted = adaptedOf({ args })?.words ?? []
+function listCommands({ binary, args }: Command): (readonly string[])[] {
+  const python = findAskedPython(args)
+  const words = adaptedOf({ args })?.words ?? []
+  const adapted = python === null ? words : words.with(0, findNodePython(python) ?? python)
   // An adapter starts `node` with its own Node.js.
   return [[binary, ...args], ...(adapted[0] === 'node' ? [] : [adapted])]
+}
+
+/** Lists the executables that start a program in the node directory `dir`, also behind an adapter. */
+export function listExecutables(program: Command, dir: string): string[] {
+  return listCommands(program).flatMap((command) => findExecutables(command, dir))
 }
 
 /**
  * Says which executable of a program is not installed, or returns null. It does not see what a shell script starts.
  * A finding makes the node unready after any user's failed call, so it must be certain.
  */
-export function findMissingExecutable(program: Program, dir: string): string | null {
+export function findMissingExecutable(program: Command, dir: string): string | null {
   for (const [index, [binary, ...args]] of listCommands(program).entries()) {
     // An adapter has its own rules for a relative path, and runs a WebAssembly module itself.
     if (binary === undefined || (index > 0 && /^[^/]+\/|\.wasm$/.test(binary))) continue
@@ -52,8 +60,8 @@ export function findMissingExecutable(program: Program, dir: string): string | n
 }
 
 /** Returns the path of that Node.js, or null. It does not see what a shell script starts. */
-export async function findOtherNodejs(program: Program, dir: string): Promise<string | null> {
-  for (const path of listCommands(program).flatMap((command) => findExecutables(command, dir))) {
+export async function findOtherNodejs(program: Command, dir: string): Promise<string | null> {
+  for (const path of listExecutables(program, dir)) {
     if (!/^node(js)?$/.test(basename(path))) continue
     if ((await realpath(path).catch(() => path)) !== process.execPath) return path
   }

@@ -10,6 +10,7 @@ import type { FailureStreak } from '../../engine/api/status.ts'
 import { findProgram } from '../../governance/deploy/store.ts'
 import { findMissingExecutable, findOtherNodejs } from '../../governance/programs/other-nodejs.ts'
 import { checkOriginal } from '../../governance/programs/published.ts'
+import { describePython, findMissingPython, findPythonOf } from '../../governance/programs/python.ts'
 import { describeExecution } from '../admin-api/execution-words.ts'
 import type { DoctorCheck, Duty, NodeStatus } from '../admin-api/index.ts'
 import { describeUnmetNeeds } from '../deploys.ts'
@@ -22,7 +23,10 @@ import { adviseOnSandbox, examineCalls } from './failing-calls.ts'
 async function examineInterpreter({ config, chain }: NodeView): Promise<DoctorCheck[]> {
   // Other checks report a program that cannot be read.
   const program = await findProgram(config, chain.agreed.program).catch(() => null)
-  const other = program && (await findOtherNodejs(program, config.dir))
+  if (program === null) return []
+  const python = findPythonOf(program, config.dir)
+  if (python !== null) return [check('python', 'ok', `the program runs on ${describePython(python)}`)]
+  const other = await findOtherNodejs(program, config.dir)
   if (other === null) return []
   return [check('interpreter', 'note', `the program runs on ${other}, and not on the node's Node.js`)]
 }
@@ -84,10 +88,14 @@ function hasLostBin({ config, programs }: NodeView): boolean {
   }
 }
 
+const ADVICE_ON_PYTHON = 'install it, for a service into /usr/local, and restart the node'
+
 function examineContract(node: NodeView, status: NodeStatus): DoctorCheck {
   const { lastExecution } = status
   const { engine, config, programs } = node
   if (programs.problem !== null) return raise('program-missing', programs.problem)
+  const lack = findMissingPython(programs.installedOr(config.contract))
+  if (lack !== null) return raise('interpreter-missing', `the contract cannot start: ${lack}`, ADVICE_ON_PYTHON)
   // A contract of the interface `hotpocket` names its command in the state.
   const isSuspect =
     (lastExecution?.status === 'failed' || node.reads.failure !== null) && node.chain.agreed.interface !== 'hotpocket'

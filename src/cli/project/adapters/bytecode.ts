@@ -11,6 +11,8 @@ import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
 import { BYTECODE } from '../../../adapters/data.ts'
 import { makeDirs } from '../../../base/util/files.ts'
+import { pythonVersionIn } from '../../../base/util/interpreters.ts'
+import { findNodePython } from '../../../contract/adapted-python.ts'
 import { CONTRACT_PATH } from '../../../contract/process/command.ts'
 import { describeFile } from '../../../governance/programs/files.ts'
 import type { Listing } from '../../../governance/programs/listing.ts'
@@ -52,11 +54,13 @@ export async function withBytecode(
   )
   // Half of each limit leaves room for the rest of the program, and for the longer manifest.
   if (modules.length === 0 || listing.files.length + modules.length > CONTRACT_FILES_MAX / 2) return listing
+  const python = pythonVersionIn(binary) === null ? await findInstalled(binary) : findNodePython(binary)
+  if (python === null) return listing
   const cwd = join(workDir, BYTECODE)
   await makeDirs(cwd)
   const env = { PATH: CONTRACT_PATH, PYTHONHASHSEED: '0', PYTHONUTF8: '1' }
   const options = { cwd, env, maxBuffer: OUTPUT_BYTES_MAX, ...(signal && { signal }) }
-  const running = promisify(execFile)(await findInstalled(binary), ['-S', '-B', '-W', 'ignore', '-c', COMPILE], options)
+  const running = promisify(execFile)(python, ['-S', '-B', '-W', 'ignore', '-c', COMPILE], options)
   const pairs = modules.map(({ path }) => [listing.sources.get(path), path.slice('bin/'.length)])
   running.child.stdin?.on('error', () => {}).end(JSON.stringify(pairs))
   const made = await running.then(({ stdout }) => JSON.parse(stdout) as string[]).catch(() => [])

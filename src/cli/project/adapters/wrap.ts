@@ -10,9 +10,11 @@ import { adaptedOf, toArguments } from '../../../adapters/arguments.ts'
 import { ADAPTER_FILE, type AdaptedCommand } from '../../../adapters/options.ts'
 import { findInPath } from '../../../base/util/executable.ts'
 import { isReachable } from '../../../base/util/files.ts'
+import { pythonVersionIn } from '../../../base/util/interpreters.ts'
 import { isWithin } from '../../../base/util/is-within.ts'
 import { PACKAGE_DIR } from '../../../base/util/package.ts'
 import { findUnmetNeeds, type Grants, parseSettings, toSettings } from '../../../config/index.ts'
+import { findAskedPython } from '../../../contract/adapted-python.ts'
 import { CONTRACT_PATH } from '../../../contract/process/command.ts'
 import { realPathOrNull } from '../../../contract/sandbox/host-files.ts'
 import { findPrograms } from '../../../contract/sandbox/programs.ts'
@@ -75,6 +77,7 @@ async function findPaths(binary: string, args: string[], { sources }: Listing): 
 
 /** If the sandbox hides an adapted program's binary, the adapter runs the next program of that name. */
 export function refuseHiddenBinary(program: ProgramCommand, grants: Grants): void {
+  if (findAskedPython(program.args) !== null) return
   const found = findInPath(adaptedOf(program)?.words[0] ?? '', CONTRACT_PATH)
   if (found === null || realPathOrNull(found) === process.execPath) return
   const places = [found, realPathOrNull(found) ?? found].filter((place) => !isInSystem(place))
@@ -94,12 +97,17 @@ export async function wrap(
   if (adapter === null) return [command, listing]
   if (adapter.name === 'stdio' && adapter.options.subcommands !== undefined && adapter.options.input !== 'arguments')
     throw new CliError('"subcommands" restricts nothing without "input": "arguments": add that to "adapteroptions"')
-  const binary = await findInstalled(command.binary)
+  // Each node finds such a Python itself, and shows its runtime without a grant.
+  const isNodePython = pythonVersionIn(command.binary) !== null
+  const binary = isNodePython ? command.binary : await findInstalled(command.binary)
+  const needed = isNodePython ? [] : await findPaths(binary, command.args, listing)
   const values = parseSettings(command.settings ?? [])
-  const asked = [(values.sandboxpaths ?? []) as string[], await findPaths(binary, command.args, listing)].flat()
+  const asked = [(values.sandboxpaths ?? []) as string[], needed].flat()
   const paths = asked.length > 0 && { sandboxpaths: [...new Set(asked)] }
   const settings = toSettings({ ...values, ...paths, adapter: adapter.name, resident: true })
-  const args = [ADAPTER_FILE, ...toArguments({ ...adapter, words: [binary, ...command.args] })]
+  const { nodepython: _, ...chosen } = adapter.options
+  const options = { ...chosen, ...(isNodePython && { nodepython: true }) }
+  const args = [ADAPTER_FILE, ...toArguments({ ...adapter, options, words: [binary, ...command.args] })]
   const onProblem = (words: string): never => {
     throw new CliError(words)
   }

@@ -66,3 +66,12 @@ it('does not approve going back to an original that is gone', async () => {
   rmSync(contractPaths(dir).originalProgram, { recursive: true })
   await expect(prepareApproval(node, ORIGINAL_PROGRAM)).rejects.toThrow(/original program is gone/)
 })
+
+it.each([
+  { binary: 'python3.99', args: [] },
+  { binary: 'node', args: ['bin/hp-adapter.mjs', 'http', 'nodepython=true', '--', 'python3.99'] }
+])('approves no program whose Python it lacks, under $binary', async (command) => {
+  const { node } = await createValidator()
+  vi.spyOn(node.programs.fetcher, 'program').mockResolvedValue({ ...command, files: [] })
+  await expect(prepareApproval(node, hash)).rejects.toThrow("Python 3.99 is not on the node's PATH")
+})
