@@ -19,7 +19,8 @@ x-node: &node
     context: ../../..
     dockerfile: cfg/container/Containerfile
     args:
-      BASE: ${BASE:-docker.io/library/node:26-bookworm-slim}
+      BASE: ${BASE:-docker.io/library/node:26-trixie-slim}
+      PYTHON: ${PYTHON:-docker.io/library/python:3.15-slim-trixie}
       PACKAGES: ${PACKAGES:-}
   command:
     - sh

@@ -36,6 +36,12 @@ describe('founding in a container', { timeout: 300_000 }, () => {
     expect(makeContainer({ ...SCRIPT, ...change }).prepare()).toMatch(/python9.*PACKAGES/s)
   })
 
+  it.each(['none', 'stdio'])('names the version of Python that the image lacks, with the adapter %s', (adapter) => {
+    const json = JSON.stringify({ adapter, binary: 'python3', binargs: ['bin/run'] })
+    const project = { ...SCRIPT, 'contract.json': json, '.python-version': '3.99' }
+    expect(makeContainer(project).prepare()).toMatch(/lacks python3\.99.*PYTHON/s)
+  })
+
   it("builds a project with another platform's packages, and leaves those as they are", () => {
     const { cwd, prepare } = makeContainer({
       'contract.json': '{ "binary": "node", "binargs": ["bin/run.js"], "build": ["node", "build.cjs"] }',

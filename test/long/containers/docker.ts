@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path'
 import { linesWith } from '../../helpers/container-guide.ts'
 import { PREVIOUS_RELEASE } from '../../helpers/old-release.ts'
 import { run } from '../../helpers/pack.ts'
-import { fetchBaseImage } from './downloads.ts'
+import { fetchBaseImage, fetchPythonImage } from './downloads.ts'
 import { ADDRESS, Lab } from './lab.ts'
 
 export const REPOSITORY = resolve(import.meta.dirname, '../../..')
@@ -25,13 +25,16 @@ export async function startDocker() {
   await writeFile(at('.docker/config.json'), JSON.stringify({ cliPluginsExtraDirs: [join(lab.tools, 'bin')] }))
   await lab.serve('dockerd', '--group', 'root', '--dns', ADDRESS)
   await lab.retry('docker version')
-  const baseOf = async (checkout: string) =>
-    /^ARG BASE=(.+)/m.exec(await readFile(join(checkout, 'cfg/container/Containerfile'), 'utf8'))![1]!
-  const name = await baseOf(current)
+  const imageOf = async (argument: string, checkout: string) =>
+    new RegExp(`^ARG ${argument}=(.+)`, 'm').exec(
+      await readFile(join(checkout, 'cfg/container/Containerfile'), 'utf8')
+    )![1]!
+  const name = await imageOf('BASE', current)
   const path = 'ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
   await lab.run('docker', 'import', '--change', path, await fetchBaseImage([current, previous]), name)
   // The changelog has an existing network keep its Node.js, so one image serves both releases.
-  await lab.run('docker', 'tag', name, await baseOf(previous))
+  await lab.run('docker', 'tag', name, await imageOf('BASE', previous))
+  await lab.run('docker', 'import', await fetchPythonImage(), await imageOf('PYTHON', current))
 
   /** The guide's block of commands with these words, with its placeholders filled in. */
   const guide = (words: string, checkout = current) =>

@@ -21,6 +21,14 @@ export const fetchTools = (): Promise<string> =>
     ln -sf "$PWD/deb/usr/bin/tini-static" bin/docker-init`
   )
 
+/** Returns a tar file that stands in for the official image of Python, of which the Containerfile takes only /usr/local. */
+export async function fetchPythonImage(): Promise<string> {
+  const script = `micromamba create -y -q -p "$PWD/root/usr/local" -c conda-forge python=3.15 pip
+    tar -C root -cf python.tar .
+    rm -rf root`
+  return join(await cached('containers/python', script), 'python.tar')
+}
+
 /**
  * Returns a tar file that stands in for the official image of Node.js. The Containerfile builds on it without a network,
  * because it has Debian's packages in a local repository, and those of `checkouts` in npm's cache.
@@ -29,7 +37,8 @@ export async function fetchBaseImage(checkouts: string[]): Promise<string> {
   const registry = execFileSync('npm', ['config', 'get', 'registry'], { encoding: 'utf8' }).trim()
   const script = `cp -a ${await bootstrap()} root
     chroot root sh -ec 'apt-get clean; apt-get update; useradd --uid 1000 --create-home node
-      apt-get install -dy --no-install-recommends bubblewrap ca-certificates rclone restic tini
+      apt-get install -dy --no-install-recommends bubblewrap ca-certificates rclone restic tini \\
+        libffi8 libreadline8 libsqlite3-0 netbase tzdata
       mkdir /debs; mv /var/cache/apt/archives/*.deb /debs; rm -rf /var/lib/apt/lists/* /usr/share/doc/* /usr/share/locale/*
       echo "deb [trusted=yes] file:/debs ./" >/etc/apt/sources.list'
     (cd root/debs; dpkg-scanpackages . >Packages)
