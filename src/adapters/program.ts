@@ -5,7 +5,7 @@
  */
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process'
 import { existsSync, readFileSync, realpathSync } from 'node:fs'
-import { basename, isAbsolute, join, resolve } from 'node:path'
+import { basename, join, resolve } from 'node:path'
 import { marks } from '../sdk/node/marks.ts'
 import { orElse } from './machine.ts'
 import { ADAPTER_FILE } from './options.ts'
@@ -71,9 +71,7 @@ export function findCommand([program = '', ...args]: readonly string[], bin: str
   const words = [program, ...args].map((word) => relocate(word, bin))
   if (program.endsWith('.wasm'))
     return [process.execPath, '--no-warnings', join(bin, basename(ADAPTER_FILE)), 'wasi', ...words]
-  if (program === 'node') return words.with(0, process.execPath)
-  // Another machine may have installed the program elsewhere.
-  return isAbsolute(program) && !existsSync(program) ? words.with(0, basename(program)) : words
+  return program === 'node' ? words.with(0, process.execPath) : words
 }
 
 /** The shell gives this code for a program that it does not find. */

@@ -46,7 +46,7 @@ export function findMissingExecutable(program: Command, dir: string): string | n
   for (const [index, [binary, ...args]] of listCommands(program).entries()) {
     // An adapter has its own rules for a relative path, and runs a WebAssembly module itself.
     if (binary === undefined || (index > 0 && /^[^/]+\/|\.wasm$/.test(binary))) continue
-    // It also finds a program that this machine has installed elsewhere.
+    // An adapter of release 0.13 or earlier takes another program of that name, so only then is the lack certain.
     const name = index > 0 && isAbsolute(binary) && !existsSync(binary) ? basename(binary) : binary
     try {
       const path = resolveBinary(index === 0 ? dir : join(dir, 'bin'), name, CONTRACT_PATH)

@@ -8,9 +8,11 @@ import { LOG_FILES } from '../../../src/base/logs/index.ts'
 import { keysOf } from '../../../src/cli/debug/check/scenario.ts'
 import { contractPaths } from '../../../src/config/index.ts'
 import { openAdapted, prepareAdapted } from '../../helpers/adapted.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
 import { installed } from '../../helpers/devnet-talk.ts'
 import { NEEDS_PYTHON, needs, skipFor } from '../../helpers/needs.ts'
 import { findTracingLack } from '../../helpers/tracing-lack.ts'
+import { writeTree } from '../../helpers/trees.ts'
 
 const ADAPTER = resolve('dist/program/hp-adapter.mjs')
 const REFUSED = 'nothing was saved: send a request'
@@ -42,6 +44,12 @@ describe('a command', skipFor(findTracingLack()), () => {
     const json = { adapter: 'stdio', binary: 'python3', binargs: ['bin/main.py'] }
     const { send, read } = await openAdapted(json, { 'bin/main.py': main, 'bin/tool/__init__.py': 'VALUE = 1' })
     expect([...(await send([''])).answers, await read('')]).toEqual(['ran\n', 'ran\n'])
+  })
+
+  it("is not replaced by the system's of that name when its own is hidden", async () => {
+    const binary = join(writeTree(await makeTempDir(), { cat: '#!/bin/sh\necho own\n' }), 'cat')
+    const { send } = await openAdapted({ adapter: 'stdio', binary }, FILES, { sandboxpaths: [] })
+    expect((await send(['input'])).answers).toEqual([expect.stringContaining('not found')])
   })
 
   it("may be slow without the adapter's stack in its log", async () => {
