@@ -45,6 +45,8 @@ if (process.pid > ${PID_BASE}) {
   replace(crypto, 'randomInt', (_, bounds) => integer(...bounds))
   for (const name of ['randomFill', 'randomFillSync']) replace(crypto, name, (_, args) => fill(...args))
   for (const owner of [crypto, crypto.webcrypto]) replace(owner, 'randomUUID', uuid)
+  // The first 15 characters are the time and the version. Node.js 26.0 lacks this function.
+  if (crypto.randomUUIDv7) replace(crypto, 'randomUUIDv7', (own) => own.slice(0, 15) + uuid().slice(15))
   replace(crypto.webcrypto, 'getRandomValues', (array) => fill(array))
   require('node:module').syncBuiltinESMExports()
 

@@ -89,6 +89,7 @@ seen.append(libc.setgid(os.getgid()))`
     const [first] = await expectAlikeAndNew([server(), server()])
     expect(first.id).toMatch(/^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/)
     expect([first.math >= 0 && first.math < 1, first.die >= 1 && first.die < 7]).toEqual([true, true])
+    expect(first.sorted).toMatch(/^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/)
     expect(first.part).toMatch(/^0000(?!0{16})[0-9a-f]{16}0000$/)
   })
 
