@@ -85,8 +85,8 @@ export async function exchange(
   const isLarge = upload !== undefined || size > SMALL_BODY_BYTES
   if (isLarge && typeof result !== 'string' && !result.isCut && result.status < 400) {
     const end = await awaitReading(connection, endMs, server)
-    // A server may ignore an ordinary body, but must not confirm an upload that it has not read.
-    if (end === 'time' || (end === 'unread' && upload !== undefined && result.status < 300)) result = end
+    // The server may go on reading later, and would then store only a part of what it has confirmed.
+    if (end === 'time' || (end === 'unread' && result.status < 300)) result = end
     if (isBodyLost) result = 'broken'
   }
   await connection.release(typeof result !== 'string' && !result.isCut)

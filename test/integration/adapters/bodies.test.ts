@@ -99,7 +99,7 @@ it('delivers the whole body to a server that responds first, and gives up on one
     expect([await put(name), stored(name)], name).toEqual(['200 ', hash('sha1', body)])
   const upload = body.subarray(0, 400_000)
   expect([(await ask('/early', { body: upload })).status, stored('early')]).toEqual([200, hash('sha1', upload)])
-  expect([await put('ignore'), await put('stall')]).toEqual(['200 ', '200 '])
+  expect([await put('ignore'), await put('stall')]).toEqual(['200 ', expect.stringMatching(/^502 .*stopped reading/)])
   expect(await ask('/stall', { body: upload })).toMatchObject({
     status: 502,
     text: expect.stringContaining('stopped reading')
