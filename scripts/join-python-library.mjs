@@ -20,6 +20,12 @@ const LATE_IMPORT = /^( +)from \.(\w+) import (.*)\n/gm
 const IMPORT = /^(?:from ([\w.]+) )?import (.*)\n/gm
 const TYPE_IMPORTS = /^TYPE_CHECKING = False\nif TYPE_CHECKING:\n((?:(?: {4}.*)?\n)+)/m
 const DEFINITION = /^(?:(?:class|def) (\w+)|(\w+(?:, \w+)*)(?::.*)? = )/gm
+/** An older Python gets this far only if it can parse the whole file. So the libraries keep to the syntax of Python 3.9. */
+const VERSION_CHECK = `import sys
+
+if sys.version_info < (3, 15):
+    sys.exit(f"{__name__} needs Python 3.15 or later, and {sys.executable} is Python {sys.version.split()[0]}.")
+`
 
 function renderImport([from, unsorted]) {
   const names = [...unsorted].sort()
@@ -28,7 +34,6 @@ function renderImport([from, unsorted]) {
 
 /** `imports` has the imported names by their module. Whole modules are listed under the empty string. */
 function renderImports(imports) {
-  imports.delete('__future__')
   return [...imports].sort(([a], [b]) => (a < b ? -1 : 1)).map(renderImport)
 }
 
@@ -89,8 +94,9 @@ function join(folder) {
 
   const earlyImports = new Map()
   add('__init__', [], earlyImports)
+  earlyImports.get('')?.delete('sys')
   const parts = [...bodies.values()]
-  const head = [DOCSTRING.exec(read('__init__'))[0], 'from __future__ import annotations\n']
+  const head = [DOCSTRING.exec(read('__init__'))[0], VERSION_CHECK]
   head.push(...renderImports(earlyImports))
 
   if (typeImports.size > 0 || lateNames.size > 0) {
@@ -103,7 +109,7 @@ function join(folder) {
     const late = [renderImports(lateImports).join('\n'), ...[...bodies.values()].slice(parts.length)].join('\n\n\n')
     if (late.includes("'''")) throw new Error(`${folder}: a module that functions import must not contain '''`)
     head.splice(
-      1,
+      2,
       0,
       '# A contract may be restarted for each ledger, so rarely used modules are imported where needed.'
     )

@@ -63,10 +63,23 @@ function installTools(tools, install) {
 function checkPython(tools) {
   const env = { ...process.env, PYTHONPATH: tools }
   const typed = python.filter((path) => path.startsWith('src/'))
-  const rules = ['--isolated', '--no-cache', '--target-version', 'py38', '--select', 'E4,E7,E9,F']
+  const rules = ['--isolated', '--no-cache', '--target-version', 'py315', '--select', 'E4,E7,E9,F']
   return [
     passes(join(tools, 'bin/ruff'), ['check', ...rules, ...python]),
-    passes('python3', ['-m', 'mypy', '--disallow-untyped-defs', '--cache-dir', join(temp, 'mypy'), ...typed], { env })
+    passes(
+      'python3',
+      [
+        '-m',
+        'mypy',
+        '--python-version',
+        '3.15',
+        '--disallow-untyped-defs',
+        '--cache-dir',
+        join(temp, 'mypy'),
+        ...typed
+      ],
+      { env }
+    )
   ]
 }
 

@@ -1,5 +1,5 @@
 // Only one edition can be deployed, but stored ledgers and states were made with the others.
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { transformSync } from 'esbuild'
@@ -43,6 +43,19 @@ it('a node of the previous release finds the same budget for each library', NEED
     const ms = release === '2' || release === '5' ? 30_000 : 2000
     expect(await budgetsOf(join(dir, release, 'project/bin')), release).toEqual([ms, ms])
   }
+})
+
+/** Imports a library as Python 3.9 would: with its grammar, and under its number. */
+const AS_OLDER_PYTHON = `import ast, sys
+tree = ast.parse(sys.stdin.read(), feature_version=(3, 9))
+sys.version, sys.version_info = "3.9.6 (default)", (3, 9, 6)
+exec(compile(tree, "library", "exec"), {"__name__": sys.argv[1]})`
+
+it.each(['hp_contract', 'hp_client', 'hp_testing'])('%s tells an older Python so', needsLanguage('python'), (name) => {
+  const { status, stderr } = spawnSync('python3', ['-c', AS_OLDER_PYTHON, name], { input: readOwn(`${name}.py`) })
+  expect(`${status} ${stderr}`).toMatch(
+    new RegExp(`^1 ${name} needs Python 3.15 or later, and \\S+ is Python 3.9.6.\n$`)
+  )
 })
 
 /** The Go library of release 0.3 has written this store. The values of `half` and `huge` came from a json.RawMessage. */

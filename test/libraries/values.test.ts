@@ -57,6 +57,7 @@ for (const library of LIBRARIES) {
         bytes: language === 'python' ? FAILED : 'true',
         keys: language === 'python' ? FAILED : 'true',
         ...(language === 'go' && { methods: 'true', mixed: FAILED, embedded: FAILED, latin: '! a text is not UTF-8' }),
+        ...(language === 'python' && { frozen: FAILED }),
         hidden: FAILED,
         huge: FAILED,
         broken: language === 'go' ? '! a text is not UTF-8' : FAILED

@@ -1,4 +1,4 @@
-"""The hp-p2p contract library for Python 3.8 or later. This file has no dependencies and may be copied (MIT licence).
+"""The hp-p2p contract library for Python 3.15 or later. This file has no dependencies and may be copied (MIT licence).
 
     serve(lambda request, ledger: f"{request.text} at {ledger.time}")
 

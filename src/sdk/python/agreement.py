@@ -3,8 +3,6 @@
 It is a port of ../node/agreement.ts, whose opening comment explains the kinds of votes.
 """
 
-from __future__ import annotations
-
 import sys
 from abc import ABC, abstractmethod
 from collections import Counter, defaultdict

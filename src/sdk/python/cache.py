@@ -1,7 +1,5 @@
 """What a resident program, which serves many executions in one process, keeps from one execution to the next."""
 
-from __future__ import annotations
-
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from .key_files import _KeyFiles

@@ -1,7 +1,5 @@
 """The rules of `ledger.party.collect`. It is a port of ../node/collect.ts, whose opening comment explains them."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Callable

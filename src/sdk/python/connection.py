@@ -8,8 +8,6 @@ applies its user-defined functions again, and the pragmas that were set before i
 same whether or not its process has just started.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 

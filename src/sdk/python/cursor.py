@@ -2,8 +2,6 @@
 so that no request can end the ledger's transaction.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable
 from functools import lru_cache
@@ -100,7 +98,7 @@ def _cursor_class(factory: Any = None) -> Any:
                 raise sqlite3.ProgrammingError("Cannot operate on a closed cursor: its request has ended.")
             plan = plan_of(sql) if len(sql) < _KEPT_SQL_LENGTH else _Plan(sql)
             if (plan.kind == "setting" or plan.kind in plan.CONTROLS) and self.description:
-                # This drops the rows of the last statement. For an empty one, Python 3.14 would repeat the last error.
+                # This drops the rows of the last statement. For an empty one, `sqlite3` would repeat the last error.
                 execute(self, "PRAGMA hp_nothing")
             if not handle._prepare(plan):
                 return self

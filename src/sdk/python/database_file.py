@@ -7,8 +7,6 @@ The changes of a large file collect in SQLite's write-ahead log. Their pages go 
 the node need not read the whole file to find what changed. protocols/key-value.md has the steps.
 """
 
-from __future__ import annotations
-
 import os
 import struct
 import sys

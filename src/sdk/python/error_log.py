@@ -1,7 +1,5 @@
 """Heads each error in the contract's log with what an operator needs to match it with a user's report."""
 
-from __future__ import annotations
-
 import sys
 
 # This much of a message is quoted.

@@ -4,8 +4,6 @@ To serve a file over HTTP, a node repeats the read with a prefix that asks for o
 protocols/files.md has the format.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 

@@ -4,8 +4,6 @@ Each is stored in the state as blocks of 1 MiB, and a JSON record that exists on
 fills them, and protocols/files.md has the format.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -4,8 +4,6 @@ A message is either a plain line, or a frame: the byte 0x1E, an id, a kind, an e
 answer to a frame carries the same id. protocols/messages.md has the format.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 

@@ -1,7 +1,5 @@
 """Says when a ledger has run enough jobs, by the validators' estimates. ../node/job-pace.ts explains the design."""
 
-from __future__ import annotations
-
 import re
 
 from .marks import _Marks

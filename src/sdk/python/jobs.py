@@ -3,8 +3,6 @@
 This module must write the same bytes as ../node/jobs.ts, which explains the design.
 """
 
-from __future__ import annotations
-
 import math
 import re
 import sys

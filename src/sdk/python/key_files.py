@@ -1,7 +1,5 @@
 """Reads the keys in `state/kv/`, which have a file each, and moves them into the tree."""
 
-from __future__ import annotations
-
 import os
 import re
 

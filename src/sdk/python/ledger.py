@@ -4,8 +4,6 @@ Each request is atomic. If its handler raises an error, its changes to the key-v
 outputs and the events are undone, the user gets an error, and the other requests go on.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Iterable, Sequence
 

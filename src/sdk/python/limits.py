@@ -1,7 +1,5 @@
 """The limits of a ledger, and the error that refuses a request."""
 
-from __future__ import annotations
-
 
 class Limits:
     """The library keeps a ledger within these limits, so that only the request that would exceed one fails.

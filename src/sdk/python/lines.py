@@ -4,8 +4,6 @@ A program that is started for one ledger uses `_DescriptorLine` for the party li
 alive for many ledgers, exchanges everything as frames over a `_Channel`.
 """
 
-from __future__ import annotations
-
 import errno
 import json
 import os

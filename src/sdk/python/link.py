@@ -6,8 +6,6 @@ gets a new one. SQLite's counters are reset between requests, and SQL that would
 refused. protocols/key-value.md lists the conditions under "Keeping the connection".
 """
 
-from __future__ import annotations
-
 import time
 
 from .sql_plan import _Plan, _sqlite_error

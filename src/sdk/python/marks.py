@@ -4,8 +4,6 @@ If the program hangs or crashes, the last mark names the suspect. Once the valid
 inputs run again, and that request is listed in `stopped` and refused. protocols/retries.md has the format.
 """
 
-from __future__ import annotations
-
 import faulthandler
 import os
 

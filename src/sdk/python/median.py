@@ -1,7 +1,5 @@
 """The rules of `ledger.party.median`. It is a port of ../node/median.ts, whose opening comment explains them."""
 
-from __future__ import annotations
-
 from .agreement import _Agreement, _finite_of
 
 TYPE_CHECKING = False

@@ -13,8 +13,6 @@ protocols/key-value.md has the formats.
 - A step that ran under a library without checksums gets the one that it has now.
 """
 
-from __future__ import annotations
-
 import sys
 import types
 from collections.abc import Sequence

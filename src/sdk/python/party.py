@@ -8,8 +8,6 @@ A call that has no time left sends nothing. Its value may be a signature, which 
 `collect` and `median` are recorded. In a replay, a call that is in the record sends nothing, and ignores this node's value.
 """
 
-from __future__ import annotations
-
 import sys
 from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Iterable

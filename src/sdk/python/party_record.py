@@ -1,7 +1,5 @@
 """The record of how each call of `collect` and `median` has ended. ../node/party-record.ts explains the design."""
 
-from __future__ import annotations
-
 from .values import _parse_json, _to_json
 
 _RECORD_HEAD = b"~%s,%s party " % (b"0" * 64, b"0" * 64)

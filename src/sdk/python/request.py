@@ -1,7 +1,5 @@
 """The `Request` that a handler gets. It refuses messages that would be misread as text or JSON."""
 
-from __future__ import annotations
-
 from .limits import Refusal
 from .values import _BYTE_ORDER_MARK, _is_too_deep, _parse_json
 

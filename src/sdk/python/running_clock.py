@@ -1,7 +1,5 @@
 """A clock for timeouts that does not count a pause of the machine, such as the suspension of a virtual machine."""
 
-from __future__ import annotations
-
 import time
 
 

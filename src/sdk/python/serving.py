@@ -4,8 +4,6 @@ The process either serves one ledger or read and exits, or is resident and serve
 pending migrations, the due jobs, each user's messages in the agreed order and `on_ledger`, and finally saves the state.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Callable, Mapping, Sequence

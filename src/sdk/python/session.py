@@ -7,8 +7,6 @@ No request may undo the changes of an earlier one. Before SQL that could roll ba
 therefore commits the earlier requests (`isolate`), or refuses the write if it is too late for that.
 """
 
-from __future__ import annotations
-
 import weakref
 from collections.abc import Callable
 

@@ -4,8 +4,6 @@ All requests of a ledger share one connection and one transaction, so no stateme
 later request. For example, COMMIT is left to the session to emulate, and `INSERT OR ROLLBACK` becomes `OR ABORT`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

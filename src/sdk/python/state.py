@@ -4,8 +4,6 @@ A lookup tries this execution's changes in memory, then the single files of key_
 (tree.py). An undo log reverts a failed request. Nothing is written before the end of the ledger.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Callable, Iterator
 

@@ -1,7 +1,5 @@
 """Reads the library's own files. Only a file that does not exist counts as nothing; any other fault is an error."""
 
-from __future__ import annotations
-
 import os
 import re
 import stat

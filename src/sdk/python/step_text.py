@@ -5,8 +5,6 @@ with is never part of one, because it may be a node's name, path or secret. Nor 
 versions of Python.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sys
@@ -77,7 +75,6 @@ def _find_entries_of_list(steps: Sequence) -> list[bytes] | None:
         if not isinstance(path, str) or (source := _read_own_file(path)) is None:
             continue
         try:
-            # Given bytes, Python 3.9 and earlier count a byte order mark among the columns.
             text = decode_source(source)
             tree = ast.parse(text)
         except (SyntaxError, ValueError):

@@ -4,8 +4,6 @@ link.py wraps the connection, session.py gives each request its savepoint, conne
 contract sees, and database_file.py keeps the file's bytes identical on all nodes.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 

@@ -4,8 +4,6 @@ The files are part of the hashed state, so this module must write the same bytes
 design.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from bisect import bisect_left

@@ -9,8 +9,6 @@
 what is cleared depends only on the pages' own content, so all nodes still write the same file.
 """
 
-from __future__ import annotations
-
 import os
 import struct
 from collections.abc import Callable

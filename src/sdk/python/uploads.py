@@ -4,8 +4,6 @@ The contract's `may_upload` is asked at `begin` and at `end`, and its handler ru
 listed in the state, where their number and size are bounded. protocols/files.md has the format.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable

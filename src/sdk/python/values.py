@@ -3,8 +3,6 @@
 The limits on depth and digits are the same in all contract libraries, and in all versions of Python.
 """
 
-from __future__ import annotations
-
 import json
 import re
 
@@ -18,7 +16,7 @@ def _to_json(value: object) -> bytes:
     return b"%d" % value if type(value) is int else _ENCODER.encode(value).encode(errors="backslashreplace")
 
 
-# Python refuses longer integers since 3.11, and the time to parse one grows faster than its length.
+# Python refuses longer integers, and the time to parse one grows faster than its length.
 _DIGITS_MAX = 4300
 # The exact checks are slow, so they run only on text that matches these patterns.
 _TRACE_OF_HUGE = re.compile(rb"\d[eE]\+?\d{3}|(?<!\d)\d{200}")
@@ -58,7 +56,7 @@ def _is_json(data: bytes) -> bool:
 
 
 def _refuse_other_keys(value: object) -> None:
-    if isinstance(value, dict):
+    if isinstance(value, (dict, frozendict)):
         for key, member in value.items():
             if not isinstance(key, str):
                 raise TypeError(f"JSON cannot hold the dictionary key {key!r}, which would come back as text: use str(key)")

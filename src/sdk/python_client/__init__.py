@@ -1,4 +1,4 @@
-"""A user of a Hot Pocket network, over a node's HTTP routes. It needs Python 3.8, and no package.
+"""A user of a Hot Pocket network, over a node's HTTP routes. It needs Python 3.15, and no package.
 
     client = Client("http://127.0.0.1:8080", key=Key.load_or_create("user.key"))
     client.request("add 5")                  # signed, agreed, and run exactly once

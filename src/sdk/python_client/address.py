@@ -1,7 +1,5 @@
 """Reads the address of a node. Its port for users speaks HTTP and WebSocket, so either scheme names it."""
 
-from __future__ import annotations
-
 import base64
 import re
 import urllib.parse

@@ -4,8 +4,6 @@ A batch is one or more messages under one signature and one expiry, and the netw
 signed batch in one word, with which any client can resend it to learn its outcome.
 """
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import json

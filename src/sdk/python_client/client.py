@@ -5,11 +5,8 @@ outcome stays unknown, the request is "in doubt", and its error carries a ticket
 the client has seen, and first waits for requests in doubt, so that it reflects the client's own writes.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
-import socket
 import struct
 import time
 from collections.abc import Callable, Iterable
@@ -105,7 +102,7 @@ class Client:
 
         Returns a list of the answers. A message that the contract refused has a `ClientError` in its place.
         """
-        if isinstance(messages, (str, bytes, bytearray, dict)):
+        if isinstance(messages, (str, bytes, bytearray, dict, frozendict)):
             raise TypeError("request_many takes a list of messages: for one message, use request")
         return self._run([_encode(message) for message in messages], False, receipt, life, on_ticket, _ALL)
 
@@ -221,7 +218,7 @@ class Client:
                 headers["HP-Accept-Stale"] = "true"
             try:
                 reply = node.call("/v1/read" + "?raw" * raw, body, headers, wait)
-            except socket.timeout:  # noqa: UP041 (It is no TimeoutError before Python 3.10.)
+            except TimeoutError:
                 # A node holds a read back while it catches up, so its silence is no reason to give up.
                 raise _Retry(ClientError("busy", f"{node.url} has not answered the read")) from None
             self._see(info.network, reply.headers.get("HP-Ledger"))

@@ -2,8 +2,6 @@
 client needs no package.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 from collections.abc import Callable

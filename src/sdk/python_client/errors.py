@@ -1,7 +1,5 @@
 """The errors of a call."""
 
-from __future__ import annotations
-
 import http.client
 import struct
 

@@ -1,7 +1,5 @@
 """Reads the files with which a contract answers a read."""
 
-from __future__ import annotations
-
 import decimal
 import json
 import re

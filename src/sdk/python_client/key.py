@@ -1,7 +1,5 @@
 """A user's key pair."""
 
-from __future__ import annotations
-
 import json
 import os
 import tempfile

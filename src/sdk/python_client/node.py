@@ -2,13 +2,10 @@
 cached `/v1/info`, and the distinction between a node's errors and a proxy's.
 """
 
-from __future__ import annotations
-
 import email.utils
 import functools
 import http.client
 import os
-import socket
 import time
 from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, TypeVar
@@ -95,7 +92,7 @@ class _Node:
                 connection.request("GET" if body is None else "POST", target, content, {**self._login, **headers})
                 is_sent = True
             except OSError as error:
-                if isinstance(error, socket.timeout):
+                if isinstance(error, TimeoutError):
                     raise
             with transfer.response_of(connection) as response:
                 reply = _Reply(response.status, response.headers, transfer.read(response))

@@ -1,7 +1,5 @@
 """Sends and receives HTTP bodies under a deadline that their bytes push back, so that a slow link is no timeout."""
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import io
@@ -40,7 +38,7 @@ class _Timed(io.RawIOBase):
 
 
 class _Transfer:
-    """One request and its response. It raises `socket.timeout` when they stall or trickle."""
+    """One request and its response. It raises `TimeoutError` when they stall or trickle."""
 
     def __init__(self, sock: socket.socket, wait: float) -> None:
         self._socket, self._wait, self._start = sock, wait, time.monotonic()
@@ -99,5 +97,5 @@ class _Transfer:
             return
         left = self._due - time.monotonic()
         if left <= 0:
-            raise socket.timeout("the transfer is too slow")  # noqa: UP041 (It is no TimeoutError before Python 3.10.)
+            raise TimeoutError("the transfer is too slow")
         self._socket.settimeout(left)

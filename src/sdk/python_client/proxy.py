@@ -2,8 +2,6 @@
 `NO_PROXY` as curl does. The password appears in no message.
 """
 
-from __future__ import annotations
-
 import base64
 import http.client
 import ipaddress
@@ -110,7 +108,7 @@ def _connect_or_tunnel(place: tuple[str, int], wait: float, _source: object = No
         if not isinstance(direct, ConnectionRefusedError):
             _tunnelled_at[place] = since if direct is None else time.monotonic()
     except OSError as by_proxy:
-        if direct is not None and not isinstance(direct, socket.timeout):
+        if direct is not None and not isinstance(direct, TimeoutError):
             raise ConnectionError(f"{direct}, and {by_proxy}") from None
         # The direct path may be only slow.
         try:

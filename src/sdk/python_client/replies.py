@@ -1,7 +1,5 @@
 """Reads a node's replies and events."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import http.client

@@ -1,7 +1,5 @@
 """Bounds the search for a node that is up to date. In a network that has halted, every node is behind."""
 
-from __future__ import annotations
-
 import time
 
 # When no node is better than the others, the client stays with one for this many seconds before it looks again.

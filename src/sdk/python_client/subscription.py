@@ -1,7 +1,5 @@
 """Follows a contract's events over server-sent events, and resumes at its cursor after a lost connection."""
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import os

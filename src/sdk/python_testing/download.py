@@ -1,7 +1,5 @@
 """Fetches a file from a contract as a node does, with one read for each part (protocols/files.md)."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from typing import Any, NamedTuple

@@ -2,8 +2,6 @@
 for each validator and execution, and reads it back.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """The harness's errors, and a user's side of the framing of messages and answers (protocols/messages.md)."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterator

@@ -4,13 +4,10 @@ It has no consensus: for each ledger, it runs the contract once for each validat
 outputs and states. A difference fails the test as nondeterminism.
 """
 
-from __future__ import annotations
-
 import functools
 import json
 import os
 import re
-import time as _time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -19,17 +16,16 @@ from python_client.ed25519 import _make_signer
 from .download import File, _download
 from .folders import _in_folders, _read_files, _with_private_files
 from .messages import LedgerFailed, Refused, _bytes_of, _parse_answers, _value_or_refusal
+from .other_clock import _other_clock
 from .program import _Program
 from .validators import Validator, _Seat, _Stage, _hash_of
 
 _START_OF_2030 = 1893456000
 # The harness gives up on due jobs after this many ledgers.
 _JOB_LEDGERS_MAX = 1000
-# The second run of a ledger's jobs sees a clock that is this far ahead, so that each field of a date changes.
-_CLOCK_SHIFT_SECONDS = ((400 * 24 + 5) * 60 + 7) * 60 + 11
 
 
-@functools.lru_cache(maxsize=None)
+@functools.cache
 def _public_key_of(seed: bytes) -> str:
     return _make_signer(seed)[0].hex()
 
@@ -271,12 +267,8 @@ class Network:
         """No answer shows what a job has done, so its ledger is compared with a second run, even with only one validator."""
         if not (names := list(dict.fromkeys(self._program.jobs_ran))):
             return
-        real, real_ns = _time.time, _time.time_ns
-        _time.time, _time.time_ns = lambda: real() + _CLOCK_SHIFT_SECONDS, lambda: real_ns() + _CLOCK_SHIFT_SECONDS * 10**9
-        try:
+        with _other_clock(self._program.list_namespaces()):
             second, _ = self._execute_all({}, {}, private_files)
-        finally:
-            _time.time, _time.time_ns = real, real_ns
         if difference := _describe_difference(first, second):
             which = f"the job {names[0]}" if len(names) == 1 else f"one of the jobs {', '.join(names[:5])}{' and others' * (len(names) > 5)}"
             hook = ", or on_ledger," if self._program.parts["on_ledger"] else ""

@@ -1,12 +1,12 @@
 """Loads a contract into the test's process. It replaces the library's `serve`, to capture the handler and its options.
 """
 
-from __future__ import annotations
-
 import importlib
 import os
+import inspect
 import runpy
 import sys
+import types
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
@@ -52,6 +52,13 @@ class _Program:
         if self.path not in _served:
             raise RuntimeError(f"{self.path} does not call serve")
         self.parts = _served[self.path]
+
+    def list_namespaces(self) -> list[dict]:
+        """Returns the globals of the contract's own modules. Its main file is no module, but its functions have them."""
+        functions = [self.parts["handle"], self.parts["on_ledger"], *(self.parts["jobs"] or {}).values()]
+        spaces = [getattr(inspect.unwrap(function), "__globals__", {}) for function in functions if function]
+        spaces += [vars(module) for module in list(sys.modules.values()) if type(module) is types.ModuleType]
+        return [space for space in spaces if Path(space.get("__file__") or "/").is_relative_to(self.bin)]
 
     def execute(self, facts: dict, users: list[str], inputs: dict, line: _Seat | None, instead: dict) -> dict[str, bytes]:
         """Runs one ledger or read in the current folder. Returns each user's output, and the events."""

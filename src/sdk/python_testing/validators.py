@@ -4,8 +4,6 @@ Each validator has a thread and a `_Seat` with its inbox of party line messages.
 time, until it finishes or waits. When all wait, a virtual clock jumps to the next timeout.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import threading
