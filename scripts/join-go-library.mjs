@@ -16,6 +16,7 @@ const PARTS = [
   'ledger',
   'jobs',
   'job_pace',
+  'step_tokens',
   'migrations',
   'execution',
   'interfaces'

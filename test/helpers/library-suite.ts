@@ -24,7 +24,8 @@ const COPIES = {
   'dist/sdk/contract.js': 'hp-contract.mjs',
   'dist/sdk/hp_contract.py': 'hp_contract.py',
   'dist/sdk/hp.go': 'hp/hp.go',
-  'templates/go/go.mod': 'go.mod'
+  'templates/go/go.mod': 'go.mod',
+  'templates/go/source.go': 'source.go'
 }
 
 let goProgram: Buffer | undefined

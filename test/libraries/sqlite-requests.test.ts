@@ -132,7 +132,12 @@ for (const { name, language, wanted, install } of SQLITE_BUILDS.filter(({ name }
         [],
         ['ok']
       ])
-      expect(fs.readdirSync(join(contract.dir, 'state'))).toEqual(['db.sqlite', 'migrations.count', 'migrations.sums'])
+      expect(fs.readdirSync(join(contract.dir, 'state'))).toEqual([
+        'db.sqlite',
+        'migrations.count',
+        'migrations.sums',
+        'migrations.tokens'
+      ])
     })
 
     it('hands nothing of a request to the next', async () => {
@@ -231,6 +236,16 @@ for (const { name, language, wanted, install } of SQLITE_BUILDS.filter(({ name }
           `db.prepare("select '\\ud800'").get()`
         )
         expect(answers).toEqual([[1, 2, '?'], [1, 2, '?'], ...Array(7).fill(FAILED), 4, FAILED])
+      })
+
+      it('refuses SQL of which the driver would run only the start', async () => {
+        const answers = await start(TABLE).run(
+          `db.prepare('${add(1)}; ${add(2)}').run()`,
+          `db.prepare('delete from t\\0 where 0').run()`,
+          `db.exec('${add(3)}; -- \\0')`,
+          `db.prepare('${add(4)}; -- ;').run(); return column(db, '${ALL}')`
+        )
+        expect(answers).toEqual([FAILED, FAILED, FAILED, [4]])
       })
 
       it('closes a statement, also by `using`, and leaves others with the same SQL open', async () => {

@@ -154,7 +154,11 @@ export const LIBRARY_STORES: {
   owns: RegExp
   compare(files: FileChange[]): (ItemChanges | MigrationChanges)[]
 }[] = [
-  { name: 'the migrations', owns: /^migrations\.(count|sums|fingerprints|earlier)$/, compare: compareMigrations },
+  {
+    name: 'the migrations',
+    owns: /^migrations\.(count|sums|fingerprints|earlier|tokens)$/,
+    compare: compareMigrations
+  },
   {
     name: 'the keys',
     owns: /^(kv\.tree(\/(root|\d+)|\.purge)|kv\/([^/]*\.json)?)$/,

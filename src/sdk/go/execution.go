@@ -96,8 +96,8 @@ type Options struct {
 	// OnLedger runs after the requests of each execution, even if there were none. If it fails, its changes are undone.
 	OnLedger func(ledger *Ledger) error
 	// Migrations set up or change your data. Each runs once, before the requests of the first ledger whose program lists it.
-	// A step is known by its function's name, so it cannot be a function literal. Add new ones at the end, and never remove
-	// or rename one. If a migration fails, the whole ledger fails.
+	// A step is known by its function's name and its text in Source, so it cannot be a function literal. Add new ones at
+	// the end, and never remove, rename or edit one. If a migration fails, the whole ledger fails.
 	Migrations []func(ledger *Ledger) error
 	// Jobs has the functions of the jobs that Ledger.Schedule names. Due jobs run before a ledger's requests. If one fails,
 	// its changes are undone, and it is tried again every minute.

@@ -1,6 +1,6 @@
 // This file runs the migrations, and keeps one from being skipped or repeated. A count decides which steps are new, so the
-// state also has a checksum of each step that has run. A compiled program lacks the text of its functions, so the checksum
-// is that of the name. protocols/key-value.md of hp-p2p has the formats.
+// state also has a checksum of each step that has run. It covers the function's name, and step_tokens.go covers its
+// text. protocols/key-value.md of hp-p2p has the formats.
 
 package hp
 
@@ -96,11 +96,13 @@ func prepareMigrations(listed []string, done int) {
 }
 
 // checkMigrations fails the ledger if a step stands in the place of another, and records the steps without a checksum.
-func checkMigrations(listed []string, done int) {
+func checkMigrations(migrations []func(*Ledger) error, listed []string, done int) {
 	ran := readRanSums(done)
+	rewritten := checkTokens(migrations, len(ran))
 	var edited []string
 	for place, old := range ran {
-		if place < len(listed) && listed[place] != old && !slices.Contains(readLines(earlierMigrationsFile), earlierLine(place, listed[place])) {
+		isRenamed := place < len(listed) && listed[place] != old && !slices.Contains(readLines(earlierMigrationsFile), earlierLine(place, listed[place]))
+		if isRenamed || slices.Contains(rewritten, place) {
 			edited = append(edited, strconv.Itoa(place+1))
 		}
 	}
@@ -109,7 +111,7 @@ func checkMigrations(listed []string, done int) {
 		if len(edited) > 1 {
 			which = "migrations " + strings.Join(edited, ", ") + " are"
 		}
-		failLedger("%s not what ran in that place, and would be skipped: %s. If a step was only renamed, accept that with this step at the end: func acceptRenaming(*hp.Ledger) error { return os.RemoveAll(%q) }", which, keepOrder, migrationSumsFile)
+		failLedger("%s not what ran in that place, and would be skipped: %s. If an edit is harmless, accept it with this step at the end: func acceptEdits(*hp.Ledger) error { return os.RemoveAll(%q) }", which, keepOrder, migrationSumsFile)
 	}
 	if len(ran) < len(listed) {
 		writeLines(migrationSumsFile, append(ran, listed[len(ran):]...))
@@ -135,6 +137,6 @@ func (l *Ledger) migrate(migrations []func(*Ledger) error) bool {
 		}
 		writeLines(migrationsFile, []string{strconv.Itoa(len(migrations))})
 	}
-	checkMigrations(listed, done)
+	checkMigrations(migrations, listed, done)
 	return true
 }

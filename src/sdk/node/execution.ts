@@ -29,6 +29,7 @@ import { checkMigrations, MigrationFailure, prepareMigrations } from './migratio
 import { Outputs, SHARE } from './outputs.ts'
 import { type Line, Party } from './party.ts'
 import { requestOf } from './request.ts'
+import { runStep } from './run-step.ts'
 import { Store } from './state.ts'
 import { countMigrations, MIGRATIONS } from './state-files.ts'
 import type { Tree } from './tree.ts'
@@ -256,8 +257,7 @@ export class Execution {
     await this.#transaction.migrate(async () => {
       for (const [index, step] of migrations.entries()) {
         if (index < done) continue
-        const migrate = (): unknown => (typeof step === 'string' ? this.#ledger.db.exec(step) : step(this.#ledger))
-        const refusal = await this.#transact(`migration ${index + 1}`, migrate)
+        const refusal = await this.#transact(`migration ${index + 1}`, () => runStep(step, this.#ledger))
         if (refusal === null) continue
         // Only the operator reads this, so it may hold the error's text, which no user gets.
         const { message } = refusal.cause instanceof Error ? refusal.cause : refusal

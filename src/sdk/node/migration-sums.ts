@@ -3,8 +3,8 @@
  *
  * A count decides which steps are new. So a new step in the place of an old one would be skipped, and an old one that is
  * pushed to the end would run again. The state therefore describes each step that has run: by a checksum of its text, and
- * a function also by a fingerprint, which outlasts a bundler's renaming (step-outline.ts). protocols/key-value.md has the
- * formats.
+ * a function also by a fingerprint, which outlasts a bundler's renaming (step-outline.ts). step-tokens.ts finds the finer
+ * edits. protocols/key-value.md has the formats.
  *
  * - A step has moved if a new step is most like it, and more so than the one in its place. So a step may be listed twice.
  * - A moved or edited step fails the ledger. A new step accepts all edits by deleting the checksums.
@@ -18,6 +18,7 @@ import { fs, loadBuiltin } from './builtins.ts'
 import { readIfThere } from './state-files.ts'
 import { haveOneMaker } from './step-maker.ts'
 import { listEarlierTexts, outlineStep } from './step-outline.ts'
+import { checkTokens, sumTokensOfFunction, sumTokensOfSql } from './step-tokens.ts'
 
 type Steps = NonNullable<ServeOptions['migrations']>
 
@@ -72,6 +73,9 @@ class ListedStep {
   /** A resident program describes each step once. */
   static readonly #known = new Map<Steps[number], ListedStep>()
   readonly sum: string
+  readonly tokenSum: string
+  /** The checksum of SQL after an editor has added or removed a byte order mark. */
+  readonly #otherSum: string | undefined
   readonly #source: string | null
   readonly #isBound: boolean
   #fingerprint: string | undefined
@@ -87,6 +91,9 @@ class ListedStep {
     // All bound functions have one text.
     this.#isBound = typeof step !== 'string' && /\[native code]\s*}$/.test(text)
     this.#source = typeof step === 'string' ? null : this.#isBound ? step.name : text
+    this.tokenSum = this.#source === null ? sumTokensOfSql(text) : sumTokensOfFunction(this.#source)
+    if (this.#source === null)
+      this.#otherSum = sumOfStepText(text.startsWith('\ufeff') ? text.slice(1) : `\ufeff${text}`, SQL_LAYOUT)
   }
 
   get fingerprint(): string {
@@ -108,7 +115,7 @@ class ListedStep {
           0
         )
     }
-    if (sum === this.sum) return fingerprint === UNKNOWN ? 0 : OTHER_STEP_DISTANCE
+    if (sum === this.sum || sum === this.#otherSum) return fingerprint === UNKNOWN ? 0 : OTHER_STEP_DISTANCE
     if (fingerprint !== UNKNOWN || this.#source === null) return Infinity
     this.#earlierSums ??= listEarlierTexts(this.#source).map((text) => sumOfStepText(text))
     return this.#earlierSums.includes(sum) ? 1 : Infinity
@@ -230,9 +237,11 @@ function describeEdits(numbers: number[]): string {
 export function checkMigrations(steps: Steps, done: number | undefined): string[] {
   const { ran, ...stored } = readRanSteps(done)
   const listed = steps.map(ListedStep.of)
+  const tokenSums = listed.map((step) => step.tokenSum)
+  const finelyEdited = checkTokens(tokenSums, ran.length)
   const edited = ran.flatMap((old, at) => {
     const isEdit = (each: RanStep) => listed[at]?.isEditOf(each) === true
-    return isEdit(old) && readEarlierSteps(at).every(isEdit) ? at + 1 : []
+    return finelyEdited.includes(at) || (isEdit(old) && readEarlierSteps(at).every(isEdit)) ? at + 1 : []
   })
   if (edited.length > 0) throw new MigrationFailure(describeEdits(edited))
   // A shorter list skips nothing. It is that of an earlier program.

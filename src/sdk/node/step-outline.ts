@@ -59,11 +59,29 @@ function* readStep(source: string): Generator<[token: string, isName: boolean]> 
   }
 }
 
+/** What neither a bundler nor a minifier changes of a name. */
+function lastingPartOf(name: string): string {
+  const stem = name.replace(BUNDLERS_ENDING, '')
+  return stem.length > 2 ? stem : ''
+}
+
+/** Leaves out what a formatter changes: semicolons, trailing commas, the kind of quotes, and those around a key. */
+export function listTokensOfFunction(source: string): string[] {
+  const tokens = [...readStep(source)]
+  return tokens.flatMap(([token, isName], at) => {
+    const [before = '', after = ''] = [tokens[at - 1]?.[0], tokens[at + 1]?.[0]]
+    if (token === ';' || (token === ',' && /^[)\]}]$/.test(after))) return []
+    if (isName) return lastingPartOf(token)
+    if (!/^["']/.test(token)) return token
+    const isKey = /^[{,]$/.test(before) && after === ':'
+    return (isKey ? '' : '"') + token.slice(1, -1)
+  })
+}
+
 export function outlineStep(source: string): StepOutline {
   const outline: StepOutline = { text: '', endings: [] }
   for (const [token, isName] of readStep(source)) {
-    const stem = token.replace(BUNDLERS_ENDING, '')
-    const kept = !isName ? token : stem.length > 2 ? stem : ''
+    const kept = isName ? lastingPartOf(token) : token
     if (isName) outline.endings.push(encodeURIComponent(token.slice(kept.length)))
     outline.text += isName ? `${kept}\0` : kept
   }

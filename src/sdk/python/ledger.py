@@ -5,6 +5,7 @@ outputs and the events are undone, the user gets an error, and the other request
 """
 
 import sys
+import types
 from collections.abc import Callable, Iterable, Sequence
 
 from .error_log import _describe_request, _log_error
@@ -22,6 +23,7 @@ from .cache import _Cache
 from .request import _request_of
 from .state import State
 from .state_files import _count_migrations
+from .step_tokens import _find_runaway_comment
 from .transaction import _Transaction
 from .tree import _Tree
 from .uploads import _UPLOAD_MARK, _Uploads
@@ -193,8 +195,17 @@ class Ledger:
         if moved := _find_moved_migration(migrations, done):
             sys.exit(moved)
 
-        def migrate(step: str | Callable[[Ledger], object]) -> object:
-            return self.db.executescript(step) if isinstance(step, str) else _refuse_coroutine(step(self))
+        def migrate(step: str | Callable[[Ledger], object]) -> None:
+            """A step runs only once, so it fails wherever a part of it would be left out without an error."""
+            if isinstance(step, str) and (flaw := _find_runaway_comment(step)):
+                raise Refusal(f"SQLite would skip the SQL after {flaw}")
+            if isinstance(step, str) and "\0" in step:
+                raise Refusal("SQLite would stop at a zero byte in this SQL: save its file as UTF-8")
+            result = self.db.executescript(step) if isinstance(step, str) else _refuse_coroutine(step(self))
+            if isinstance(result, Exception):
+                raise result
+            if isinstance(result, (types.GeneratorType, types.AsyncGeneratorType)):
+                raise Refusal("a generator would never run: define the step without `yield`")
 
         def run_steps() -> None:
             for number, step in enumerate(migrations[done:], done + 1):

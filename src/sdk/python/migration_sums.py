@@ -3,7 +3,7 @@
 A count decides which steps are new. So a new step in the place of an old one would be skipped, and an old one that is
 pushed to the end would run again. The state therefore describes each step that has run: by a checksum of its text, and a
 function also by a fingerprint, which covers its entry in the list, or its SQL file (step_text.py).
-protocols/key-value.md has the formats.
+step_tokens.py finds the finer edits, and protocols/key-value.md has the formats.
 
 - A step has moved if a new step is more like it than the one in its place. So a step may be listed twice.
 - A moved or edited step fails the ledger. A new step accepts all edits by deleting the checksums.
@@ -15,11 +15,13 @@ protocols/key-value.md has the formats.
 
 import sys
 import types
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import cached_property
 
 from .state_files import _count_migrations, _is_there, _read_file
-from .step_text import _find_entries_of_list, _list_captured_strings, _read_sql_files, _text_of_step
-from .values import _sha256
+from .step_text import _find_entries_of_list, _list_captured_strings, _read_sql_files, _text_of_tokens, _tokens_of_step
+from .step_tokens import _check_tokens, _list_tokens_of_code, _list_tokens_of_sql, _sum_of_tokens
+from .values import _BYTE_ORDER_MARK, _sha256
 
 _SUMS_FILE = b"state/migrations.sums"
 _FINGERPRINTS_FILE = b"state/migrations.fingerprints"
@@ -35,34 +37,81 @@ def _sum_of_text(text: bytes | None) -> bytes:
     return _UNKNOWN_SUM if text is None else _sha256(text.translate(None, b" \t\r\n"))[:16].encode()
 
 
+def _is_plain(step: object) -> bool:
+    """Such a step is all in its text, which spares most ledgers the search for fingerprints."""
+    return isinstance(step, str) or (isinstance(step, types.FunctionType) and not (step.__closure__ or step.__defaults__ or step.__kwdefaults__))
+
+
 class _StepList:
     """Describes the steps of one list. What takes time is found once, and only if a fingerprint is needed."""
 
     def __init__(self, steps: Sequence) -> None:
         self.steps = tuple(steps)
-        self.sums = [_sum_of_text(_text_of_step(step)) for step in steps]
+        self._tokens = [_tokens_of_step(step) for step in steps]
+        #: The present checksums and fingerprints, by what they would be with or without a byte order mark in the SQL.
+        self._twins: dict[bytes, bytes] = {}
+        self.sums = [
+            self._sum_of_sql(b"", [[step.encode(errors="replace")]]) if isinstance(step, str) else _sum_of_text(None if tokens is None else _text_of_tokens(tokens))
+            for step, tokens in zip(steps, self._tokens)
+        ]
+        #: The tokens of what each step was made from, or of a lambda that shares its line. `describe` finds them.
+        self._origins: dict[int, list[bytes]] = {}
         self._list = steps
         #: The places of the steps that a function has made, as in `scale(100)`. Others may have the same text.
         self._made: set[int] = set()
         self._described: list[tuple[bytes, bytes]] | None = None
 
+    def _sum_of_sql(self, head: bytes, groups: Sequence[Sequence[bytes]]) -> bytes:
+        def sum_with(change: Callable[[bytes], bytes]) -> bytes:
+            return _sum_of_text(head + b"".join(sorted({b"".join(map(change, group)) for group in groups})))
+
+        present = sum_with(bytes)
+        for mark in (b"", _BYTE_ORDER_MARK):
+            self._twins[sum_with(lambda sql: mark + sql.removeprefix(_BYTE_ORDER_MARK))] = present
+        return present
+
+    def _respell(self, ran: tuple[bytes, bytes], at: int) -> tuple[bytes, bytes]:
+        """Describes a step that has run like the one at this place, as far as only a byte order mark sets them apart."""
+        own = self.sums[at], self.fingerprint_at(at)
+        old_sum, fingerprint = (now if self._twins.get(then) == now else then for then, now in zip(ran, own))
+        return old_sum, fingerprint
+
+    @cached_property
+    def token_sums(self) -> list[bytes | None]:
+        """None stands for a step without any known text."""
+        sums: list[bytes | None] = []
+        for at, (step, own) in enumerate(zip(self.steps, self._tokens)):
+            tokens = _list_tokens_of_sql(step) if isinstance(step, str) else _list_tokens_of_code(own or [])
+            if not isinstance(step, str) and (own is None or not _is_plain(step)):
+                self.describe()
+                tokens += self._origins.get(at, [])
+            sums.append(_sum_of_tokens(tokens) if tokens or isinstance(step, str) else None)
+        return sums
+
     def describe(self) -> list[tuple[bytes, bytes]]:
         """Returns each step's checksum, here also of a lambda that shares its line, and its fingerprint."""
         if self._described is not None:
             return self._described
-        entries = _find_entries_of_list(self._list) or [b""] * len(self.steps)
+        entries = _find_entries_of_list(self._list) or [[]] * len(self.steps)
         captured = [_list_captured_strings(step) for step in self.steps]
         files = _read_sql_files() if any(captured) else {}
         self._described = []
-        for at, (step, own_sum, entry, strings) in enumerate(zip(self.steps, self.sums, entries, captured)):
+        for at, (step, own_sum, entry_tokens, strings) in enumerate(zip(self.steps, self.sums, entries, captured)):
+            entry, origin_tokens = _text_of_tokens(entry_tokens), []
             if strings or (entry.endswith(b")") and not entry.startswith(b"lambda")):
                 self._made.add(at)
             if own_sum == _UNKNOWN_SUM and entry.startswith(b"lambda") and getattr(step, "__name__", "") == "<lambda>":
-                own_sum = _sum_of_text(entry)
-            sql = b"".join(sorted({files[each] for each in strings if each in files}))
-            # A merge may rename a file, so its content says more than the entry. Versions of Python differ in whether
-            # brackets around an entry belong to it.
-            origin = sql or entry.translate(None, b"()")
+                own_sum, origin_tokens = _sum_of_text(entry), _list_tokens_of_code(entry_tokens)
+            elif at in self._made and not entry.startswith(b"lambda") and not any(each in files for each in strings):
+                origin_tokens = _list_tokens_of_code([b"[", *entry_tokens, b"]"])
+            groups = [files[each] for each in strings if each in files]
+            scripts = {sql.decode("utf-8-sig", errors="replace") for group in groups for sql in group}
+            self._origins[at] = origin_tokens + sorted({_sum_of_tokens(_list_tokens_of_sql(sql)) for sql in scripts})
+            # A merge may rename a file, so its content says more than the entry.
+            if groups:
+                self._described.append((own_sum, self._sum_of_sql(own_sum, groups)))
+                continue
+            origin = entry.translate(None, b"()")
             # A program without source files, as in a zip file, still has the names of its functions.
             if not origin and own_sum == _UNKNOWN_SUM and isinstance(step, types.FunctionType) and "<" not in step.__qualname__:
                 origin = f"{step.__module__}.{step.__qualname__}".encode()
@@ -74,16 +123,14 @@ class _StepList:
 
     def distance(self, at: int, ran: tuple[bytes, bytes]) -> int:
         described = (self.sums[at], _UNKNOWN_SUM) if isinstance(self.steps[at], str) else self.describe()[at]
+        ran = self._respell(ran, at)
         is_same_text, is_same_step = (then == now and now not in (_UNKNOWN_SUM, _NO_ORIGIN) for then, now in zip(ran, described))
         if at in self._made and ran[1] not in (_UNKNOWN_SUM, _NO_ORIGIN):
             is_same_text = False
         return _SAME_STEP if is_same_step else _SAME_TEXT if is_same_text else _OTHER_STEP
 
     def is_edit(self, at: int, ran: tuple[bytes, bytes]) -> bool:
-        step = self.steps[at]
-        # Such a step is all in its text, which spares most ledgers the search for fingerprints.
-        is_plain = isinstance(step, str) or (isinstance(step, types.FunctionType) and not (step.__closure__ or step.__defaults__ or step.__kwdefaults__))
-        if ran[0] == self.sums[at] and (ran[1] in (_UNKNOWN_SUM, _NO_ORIGIN) or (is_plain and ran[0] != _UNKNOWN_SUM)):
+        if ran[0] == self.sums[at] and (ran[1] in (_UNKNOWN_SUM, _NO_ORIGIN) or (_is_plain(self.steps[at]) and ran[0] != _UNKNOWN_SUM)):
             return False
         return self.distance(at, ran) == _OTHER_STEP
 
@@ -102,6 +149,7 @@ class _StepList:
     def first(self, count: int) -> _StepList:
         part = _StepList(self.steps[:count])
         part._described, part._made = self.describe()[:count], self._made
+        part._origins, part._twins = self._origins, self._twins
         return part
 
 
@@ -192,7 +240,9 @@ def _check_migrations(steps: Sequence, done: int | None) -> list[str]:
     """
     (ran, stored), listed = _read_ran_steps(done), _list_steps(steps)
     differing = [at for at, old in enumerate(ran[: len(steps)]) if listed.is_edit(at, old)]
-    if edited := [str(at + 1) for at in differing if all(listed.is_edit(at, each) for each in _read_earlier_steps(at))]:
+    places = {at for at in differing if all(listed.is_edit(at, each) for each in _read_earlier_steps(at))}
+    places.update(_check_tokens(listed.token_sums, len(ran)))
+    if edited := [str(at + 1) for at in sorted(places)]:
         which = f"migration {edited[0]} is" if len(edited) == 1 else f"migrations {', '.join(edited)} are"
         remedy = "list the steps that have run first, as they were, and new ones after them"
         sys.exit(f"{which} not what ran in that place, and would be skipped: {remedy}. If an edit is harmless, accept it with this step at the end: {_ACCEPTING_STEP}")

@@ -17,13 +17,14 @@ from .state_files import _read_file
 _SOURCE_TOKEN = rb"""(?s)#[^\n]*|("{3}|'{3}|"|')(?:\\.|[^\\])*?\1|\n[ \t]*(?=[^\s#])|\w+|\S"""
 
 
-def _tokens_of_function(source: bytes, is_lambda: bool) -> bytes:
-    """Returns the function with which the source begins, without layout, comments and quotes."""
+def _tokens_of_function(source: bytes, is_lambda: bool) -> list[bytes]:
+    """Returns the function with which the source begins, without comments. A line end has the next line's indentation."""
     first_line = source.partition(b"\n")[0]
     indent = len(first_line) - len(first_line.lstrip())
     if is_lambda:
         source = source[next(re.finditer(rb"\blambda\b|$", first_line)).start() :]
-    tokens, depth, is_in_body = [], 0, False
+    # A method's first line is indented too.
+    tokens, depth, is_in_body = [] if is_lambda else [b"\n" + first_line[:indent]], 0, False
     for found in re.finditer(_SOURCE_TOKEN, source):
         token = found[0]
         depth += (token in (b"(", b"[", b"{")) - (token in (b")", b"]", b"}"))
@@ -32,9 +33,14 @@ def _tokens_of_function(source: bytes, is_lambda: bool) -> bytes:
         if depth < 0 or (depth == 0 and is_in_body and is_end):
             break
         is_in_body = is_in_body or (depth == 0 and token == b":")
-        if not is_line_end and not token.startswith(b"#"):
+        if not token.startswith(b"#"):
             tokens.append(token)
-    return b"".join(tokens).translate(None, b",'\"")
+    return tokens
+
+
+def _text_of_tokens(tokens: list[bytes]) -> bytes:
+    """Returns what a checksum covers: the text without line ends, commas and quotes."""
+    return b"".join(token for token in tokens if not token.startswith(b"\n")).translate(None, b",'\"")
 
 
 def _read_own_file(name: str) -> bytes | None:
@@ -44,10 +50,8 @@ def _read_own_file(name: str) -> bytes | None:
     return _read_file(os.fsencode(path)) if is_own else None
 
 
-def _text_of_step(step: object) -> bytes | None:
+def _tokens_of_step(step: object) -> list[bytes] | None:
     """Returns None for a step that is no function of the program, and for a lambda that shares its line with another."""
-    if isinstance(step, str):
-        return step.encode(errors="replace")
     code = getattr(getattr(step, "__wrapped__", step), "__code__", None)
     if code is None or (source := _read_own_file(code.co_filename)) is None:
         return None
@@ -58,8 +62,8 @@ def _text_of_step(step: object) -> bytes | None:
     return _tokens_of_function(b"\n".join(lines), is_lambda)
 
 
-def _find_entries_of_list(steps: Sequence) -> list[bytes] | None:
-    """Returns the text of each entry, such as `scale(100)`, if the program writes the list out in exactly one place."""
+def _find_entries_of_list(steps: Sequence) -> list[list[bytes]] | None:
+    """Returns the tokens of each entry, such as `scale(100)`, if the program writes the list out in exactly one place."""
     import ast
     from importlib.util import decode_source
 
@@ -93,19 +97,19 @@ def _find_entries_of_list(steps: Sequence) -> list[bytes] | None:
     if len(found) != 1:
         return None
     # In brackets, a line end does not end the entry.
-    return [_tokens_of_function(b"(" + entry + b")", False)[1:-1] for entry in found[0]]
+    return [_tokens_of_function(b"(" + entry + b")", False)[2:-1] for entry in found[0]]
 
 
-def _read_sql_files() -> dict[str, bytes]:
-    """Returns the content of the program's SQL files under each value that may stand for one: path, name or text."""
-    files: dict[str, bytes] = {}
+def _read_sql_files() -> dict[str, tuple[bytes, ...]]:
+    """Returns the contents of the program's SQL files under each value that may stand for one: path, name or text."""
+    files: dict[str, tuple[bytes, ...]] = {}
     for path in sorted(os.path.join(folder, name) for folder, _, names in os.walk("bin") for name in names if name.endswith(".sql")):
         if content := _read_own_file(path):
             parts = path.split(os.sep)
-            text = content.decode(errors="replace")
+            texts = [content.decode(codec, errors="replace") for codec in ("utf-8", "utf-8-sig")]
             ends = (os.sep.join(parts[at:]) for at in range(len(parts)))
-            for value in {*ends, os.path.realpath(path), text, text.replace("\r\n", "\n")}:
-                files[value] = files.get(value, b"") + content
+            for value in {*ends, os.path.realpath(path), *texts, *(text.replace("\r\n", "\n") for text in texts)}:
+                files[value] = (*files.get(value, ()), content)
     return files
 
 

@@ -12,7 +12,7 @@ import { type Control, isOrdinary, type Ordinary, planOf, type Setting } from '.
 import type { DbSession } from './session.ts'
 import { statementsOf } from './sql-text.ts'
 import { HandleStatement, type Owner } from './statement.ts'
-import { type Callback, callDriver, exactFunction, exactStep } from './values.ts'
+import { type Callback, callDriver, checkSqlText, exactFunction, exactStep } from './values.ts'
 
 /** Stands for a call of the driver that may write. */
 const FOREIGN_WRITE: Ordinary = { kind: 'write', sql: '', makesDirty: true }
@@ -95,6 +95,7 @@ export class Handle implements Database {
 
   exec(script: string): this {
     if (typeof script !== 'string') throw new TypeError('the SQL must be a string')
+    checkSqlText(script)
     // The script may define a rule with ROLLBACK after its first change.
     if (/(conflict|or|\()\s*rollback/i.test(script)) this.#enter().isolate()
     for (const sql of script.includes(';') ? statementsOf(script) : [script]) {

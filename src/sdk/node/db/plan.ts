@@ -8,8 +8,8 @@
  * - `Setting`: a pragma that changes how statements behave, which the session applies.
  * - `Ordinary`: anything that SQLite runs, perhaps rewritten. For example, `INSERT OR ROLLBACK` becomes `OR ABORT`.
  */
-import { type Token, tokensOf, unquote } from './sql-text.ts'
-import { checkSurrogates } from './values.ts'
+import { statementsOf, type Token, tokensOf, unquote } from './sql-text.ts'
+import { checkSqlText } from './values.ts'
 
 /** A statement that SQLite runs. */
 export interface Ordinary {
@@ -71,12 +71,20 @@ const CONTROL_KINDS = ['begin', 'commit', 'rollback', 'savepoint', 'release', 'r
 export const KEPT_LIMITS = { statements: 256, length: 2000 }
 const keptPlans = new Map<string, Plan>()
 
+const SEVERAL_STATEMENTS = 'The supplied SQL string contains more than one statement'
+
+/** `node:sqlite` would compile the first statement, and drop the others. */
+function planOfOne(sql: string): Plan {
+  if (sql.includes(';') && !statementsOf(sql).drop(1).next().done) throw new RangeError(SEVERAL_STATEMENTS)
+  return planOf(sql)
+}
+
 /** A plan follows from the text alone, so it holds for any schema and connection. Callers must not change it. */
 export function keptPlanOf(sql: string): Plan {
-  if (sql.length > KEPT_LIMITS.length) return planOf(sql)
+  if (sql.length > KEPT_LIMITS.length) return planOfOne(sql)
   let plan = keptPlans.get(sql)
   if (plan === undefined) {
-    plan = planOf(sql)
+    plan = planOfOne(sql)
     if (keptPlans.size === KEPT_LIMITS.statements) keptPlans.clear()
     keptPlans.set(sql, plan)
   }
@@ -84,7 +92,7 @@ export function keptPlanOf(sql: string): Plan {
 }
 
 export function planOf(sql: string): Plan {
-  checkSurrogates(sql)
+  checkSqlText(sql)
   const plain = PLAIN.exec(sql)
   if (plain !== null && !NOT_PLAIN.test(sql))
     return { kind: plain[1] === undefined ? 'write' : 'query', sql, isPlain: true, isRoutine: true }
@@ -105,7 +113,7 @@ export function planOf(sql: string): Plan {
     if (LOOKS_BACK.test(sql)) plan.looksBack = findLookBack(words, plan.kind === 'define')
     return plan
   }
-  if (words.includes(';')) throw new RangeError('The supplied SQL string contains more than one statement')
+  if (words.includes(';')) throw new RangeError(SEVERAL_STATEMENTS)
   return verb === 'pragma' ? planPragma(sql, words) : planControl(sql, words)
 }
 

@@ -24,6 +24,15 @@ export function* tokensOf(sql: string): Generator<Token> {
   }
 }
 
+/** Describes a comment that goes on beyond where its author will have meant it to end, or returns null. */
+export function findRunawayComment(sql: string): string | null {
+  for (const [text] of sql.matchAll(new RegExp(TOKEN.source, 'g'))) {
+    if (text.startsWith('/*') && !text.endsWith('*/')) return 'a /* that is never closed'
+    if (text.startsWith('--') && /\r\s*\S/.test(text)) return 'a -- in a line that ends with CR alone: use LF or CRLF'
+  }
+  return null
+}
+
 export const unquote = (text: string): string => (/^['"`[]/.test(text) ? text.slice(1, -1) : text)
 
 const TRIGGER = /^(explain (query plan )?)?create (temp |temporary )?trigger /

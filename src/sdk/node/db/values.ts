@@ -14,8 +14,14 @@ interface Link {
 
 export type Callback = (...values: unknown[]) => unknown
 
-export function checkSurrogates(text: string): void {
+function checkSurrogates(text: string): void {
   if (!text.isWellFormed()) throw new RangeError('SQLite cannot hold text with half of a surrogate pair')
+}
+
+/** Throws unless SQLite would read all of this SQL as it is written. */
+export function checkSqlText(sql: string): void {
+  checkSurrogates(sql)
+  if (sql.includes('\0')) throw new RangeError('SQLite would stop at a zero byte in this SQL: save its file as UTF-8')
 }
 
 function toValue(value: unknown, link: Link): unknown {
