@@ -6,6 +6,7 @@ const FOLDER = 'src/sdk/go'
 const PARTS = [
   'hp',
   'json',
+  'losses',
   'request',
   'tree',
   'key_files',

@@ -29,6 +29,8 @@ var (
 	MaxEventBytes = 65536
 	// The most bytes of all events in a ledger.
 	MaxAllEventBytes = 4 << 20
+	// The most bytes of JSON in one value of the state. Far larger ones would exhaust the program's memory.
+	MaxValueBytes = 16 << 20
 	// The most scheduled jobs that one ledger runs. The rest wait for the next ledgers, and so do requests.
 	MaxJobs = 1000
 	// The most messages that one node sends on the party line in a ledger.

@@ -5,94 +5,38 @@ package hp
 
 import (
 	"bytes"
-	"encoding"
 	"encoding/json"
-	jsonv2 "encoding/json/v2"
 	"errors"
-	"fmt"
 	"reflect"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 )
 
-// toJSON leaves <, > and & as they are, which json.Marshal would escape.
-func toJSON(value any) []byte {
+// encodeJSON leaves <, > and & as they are, which json.Marshal would escape.
+func encodeJSON(value any) []byte {
 	var text bytes.Buffer
 	encoder := json.NewEncoder(&text)
 	encoder.SetEscapeHTML(false)
 	check(encoder.Encode(value))
-	data := bytes.TrimSuffix(text.Bytes(), []byte("\n"))
+	if !utf8.Valid(text.Bytes()) {
+		panic(textNotUTF8)
+	}
+	return bytes.TrimSuffix(text.Bytes(), []byte("\n"))
+}
+
+// toJSON is for answers and events, which may well show only the exported part of a struct.
+func toJSON(value any) []byte {
+	data := encodeJSON(value)
 	// The walk doubles the cost, so it runs only if the text shows that something may have been lost.
 	if containsAny(data, "\ufffd", "{}") || inspectJSON(data).repeatsName {
-		refuseLossy(reflect.ValueOf(value))
-	}
-	if !utf8.Valid(data) {
-		panic(textNotUTF8)
+		lossCheck{}.refuse(reflect.ValueOf(value))
 	}
 	return data
 }
 
 // Such text mostly stems from a message in another encoding, so the user is told.
 const textNotUTF8 = Refusal("a text is not UTF-8")
-
-// refuseLossy panics at what JSON would silently change: a struct of which it keeps nothing, a string whose bytes it
-// replaces, and a map whose keys collide.
-func refuseLossy(value reflect.Value) {
-	if !value.IsValid() || !value.CanInterface() {
-		return
-	}
-	subject := value
-	if value.CanAddr() && value.Kind() == reflect.Struct {
-		subject = value.Addr()
-	}
-	switch subject.Interface().(type) {
-	case jsonv2.MarshalerTo, json.Marshaler, encoding.TextAppender, encoding.TextMarshaler, []byte:
-		return
-	}
-	switch value.Kind() {
-	case reflect.String:
-		if !utf8.ValidString(value.String()) {
-			panic(textNotUTF8)
-		}
-	case reflect.Pointer, reflect.Interface:
-		refuseLossy(value.Elem())
-	case reflect.Slice, reflect.Array:
-		for index := range value.Len() {
-			refuseLossy(value.Index(index))
-		}
-	case reflect.Map:
-		if key := value.Type().Key().Kind(); key == reflect.Interface || key == reflect.Pointer || key == reflect.Struct {
-			if data, _ := json.Marshal(value.Interface()); inspectJSON(data).repeatsName {
-				panic(fmt.Sprintf(`JSON cannot hold a %v in which two keys have one text, such as 1 and "1"`, value.Type()))
-			}
-		}
-		for entry := value.MapRange(); entry.Next(); {
-			refuseLossy(entry.Key())
-			refuseLossy(entry.Value())
-		}
-	case reflect.Struct:
-		if !refuseLossyFields(value) {
-			panic(fmt.Sprintf("JSON cannot hold a %v: begin the names of its fields with capitals", value.Type()))
-		}
-	}
-}
-
-// refuseLossyFields returns false if all fields are unexported, which is no fault in an embedded struct, such as a mutex.
-func refuseLossyFields(value reflect.Value) (isShown bool) {
-	for index := range value.NumField() {
-		field := value.Type().Field(index)
-		isShown = isShown || field.IsExported() || field.Anonymous
-		if field.Tag.Get("json") == "-" {
-			continue
-		} else if inner := reflect.Indirect(value.Field(index)); field.Anonymous && inner.Kind() == reflect.Struct {
-			refuseLossyFields(inner)
-		} else {
-			refuseLossy(value.Field(index))
-		}
-	}
-	return isShown || value.NumField() == 0
-}
 
 // The longest integer that every library reads. Python refuses longer ones.
 const maxDigits = 4300

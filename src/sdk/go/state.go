@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"reflect"
 	"sort"
 	"strings"
 )
@@ -49,10 +50,14 @@ func (s *State) Get(key string, target any) bool {
 	return true
 }
 
-// Set stores a value as JSON, which holds only the exported fields of a struct. It fails the request if a string is not
-// UTF-8, so keep bytes in a []byte.
+// Set stores a value as JSON. It fails the request if JSON would drop a field that has a value, such as an unexported one,
+// unless that has the tag `json:"-"`. It also fails if a string is not UTF-8, so keep bytes in a []byte.
 func (s *State) Set(key string, value any) {
-	data := toJSON(value)
+	data := encodeJSON(value)
+	if len(data) > MaxValueBytes {
+		panic(Refusal(fmt.Sprintf("the value is too large to store: its JSON may have at most %d bytes", MaxValueBytes)))
+	}
+	lossCheck{isStored: true}.refuse(reflect.ValueOf(value))
 	if err := inspectJSON(data).err; err == errHugeNumber {
 		panic("JSON cannot hold " + err.Error())
 	}

@@ -19,6 +19,8 @@ export const limits = {
   eventBytes: 65_536,
   /** The most bytes of all events in a ledger: 4 MiB. */
   allEventBytes: 4 * 1024 * 1024,
+  /** The most bytes of JSON in one value of `state`: 16 MiB. Far larger ones would exhaust the program's memory. */
+  valueBytes: 16 * 1024 * 1024,
   /** The most scheduled jobs that one ledger runs: 1,000. The rest wait for the next ledgers, and so do requests. */
   jobs: 1000,
   /** The most messages that one node sends on the party line in a ledger: 4,096. */
@@ -199,7 +201,7 @@ export interface State {
   get<Value = unknown>(key: string): Value | undefined
   /** With a `fallback`, returns that in place of undefined. */
   get<Value>(key: string, fallback: Value): Value
-  /** Stores a value. A bigint or a Buffer in it comes back as such. Throws for a `Date`, a `Map`, another instance, NaN or undefined. */
+  /** Stores a value. A bigint or a Buffer in it comes back as such. Throws for a `Date`, a `Map`, another instance, a function, NaN or undefined. */
   set(key: string, value: unknown): void
   /** Removes a key, if it exists. */
   delete(key: string): void

@@ -88,16 +88,32 @@ function formatWithCare(value: unknown, mark: string): string {
 /** Writes a bigint with all its digits. Throws for a value of which JSON would lose a part. */
 export const toJson = (value: unknown): string => formatQuickly(value) ?? formatWithCare(value, '')
 
+/** Names what `parseStored` would not give back of this part itself, or returns null. */
+function findOtherType(part: unknown): string | null {
+  if (typeof part === 'function' || typeof part === 'symbol') return `a ${typeof part}`
+  if (typeof part === 'bigint') return 'toJSON' in BigInt.prototype ? 'a bigint while BigInt has a toJSON method' : null
+  if (!isObject(part) || isBuffer(part)) return null
+  // Array.prototype is itself an array, in any realm. That of a subclass is not.
+  const isSubclass = Array.isArray(part) ? !Array.isArray(Object.getPrototypeOf(part)) : isInstance(part)
+  if (isSubclass) return `a ${part.constructor?.name}`
+  if (typeof part.toJSON === 'function') return 'a toJSON method'
+  if (isWrapped(part)) return 'a result of JSON.rawJSON'
+  if (Array.isArray(part) && Object.keys(part).length > part.length) return 'an array with named properties'
+  const isShown = (key: symbol) => Object.prototype.propertyIsEnumerable.call(part, key)
+  return Object.getOwnPropertySymbols(part).some(isShown) ? 'a symbol as a key' : null
+}
+
 /** It does not recurse, because the depth at which the stack ends differs between a fresh process and a warm one. */
 function refuseOtherTypes(whole: unknown): void {
   const parts = [whole]
   for (const part of parts) {
     if (part === undefined) throw new TypeError('the state cannot hold undefined: store null instead')
+    const kind = findOtherType(part)
+    if (kind !== null) throw new TypeError(`the state cannot hold ${kind}: store a plain object, a number or text`)
     if (!isObject(part) || isBuffer(part)) continue
-    const kind = isInstance(part) ? part.constructor?.name : typeof part.toJSON === 'function' ? 'toJSON method' : null
-    if (kind !== null) throw new TypeError(`the state cannot hold a ${kind}: store a plain object, a number or text`)
     if (Array.isArray(part)) for (const item of part) parts.push(item)
-    else for (const member of Object.values(part)) if (isObject(member)) parts.push(member)
+    // A member that is undefined is left out, and so still reads as undefined.
+    else for (const member of Object.values(part)) if (member !== undefined) parts.push(member)
   }
 }
 

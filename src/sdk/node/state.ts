@@ -3,7 +3,7 @@
  * execution's changes in memory, the single files of key-files.ts, and the tree on disk (tree.ts). An undo log reverts
  * the changes of a failed request. Nothing is written before `save`, at the end of the ledger.
  */
-import { type Range, type RangeOptions, Refusal, type State } from './api.ts'
+import { limits, type Range, type RangeOptions, Refusal, type State } from './api.ts'
 import type { Cache } from './cache.ts'
 import { isWellFormed, parseStored, toStored } from './exact-json.ts'
 import { hasHugeNumber } from './json.ts'
@@ -73,6 +73,8 @@ export class Store implements State {
   set(key: string, value: unknown): void {
     this.#checkInTime('state.set')
     const json = toStored(value)
+    if (Buffer.byteLength(json) > limits.valueBytes)
+      throw new Refusal(`the value is too large to store: its JSON may have at most ${limits.valueBytes} bytes`)
     const isUsual = !UNUSUAL.test(json)
     if (!isUsual && hasHugeNumber(json)) throw new RangeError('JSON cannot hold an integer of more than 4,300 digits')
     this.#change(key, isUsual ? json : toBytes(json))

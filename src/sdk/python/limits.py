@@ -13,6 +13,7 @@ class Limits:
     events = 65536  # The most events in a ledger.
     event_bytes = 65536  # The most bytes of one event, with its topic.
     all_event_bytes = 4 << 20  # The most bytes of all events in a ledger.
+    value_bytes = 16 << 20  # The most bytes of JSON in one value of `state`. Far larger ones would exhaust the memory.
     jobs = 1000  # The most scheduled jobs that one ledger runs. The rest wait for the next ledgers, and so do requests.
     party_messages = 4096  # The most messages that one node sends on the party line in a ledger.
     party_message_bytes = 131072  # The most bytes of one message on the party line.

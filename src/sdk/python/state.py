@@ -62,9 +62,10 @@ class State:
         return _value_of(key, data) if data else fallback
 
     def set(self, key: str, value: object) -> None:
-        """Stores a value. A tuple comes back as a list.
+        """Stores a value. A tuple comes back as a list, and a dictionary in the order of its keys.
 
-        Raises an error if JSON cannot hold the value, as with bytes, a set, NaN, or a number as a dictionary's key.
+        Raises an error if JSON cannot hold the value, as with bytes, a set, NaN, a number as a dictionary's key,
+        or a subclass such as an enum or a `Counter`.
         """
         self._check_in_time("state.set")
         self._change(key, _to_stored(value))

@@ -6,7 +6,7 @@ The limits on depth and digits are the same in all contract libraries, and in al
 import json
 import re
 
-from .limits import Refusal
+from .limits import Limits, Refusal
 
 
 _ENCODER = json.JSONEncoder(sort_keys=True, separators=(",", ":"), ensure_ascii=False, allow_nan=False)
@@ -20,7 +20,6 @@ def _to_json(value: object) -> bytes:
 _DIGITS_MAX = 4300
 # The exact checks are slow, so they run only on text that matches these patterns.
 _TRACE_OF_HUGE = re.compile(rb"\d[eE]\+?\d{3}|(?<!\d)\d{200}")
-_TRACE_OF_KEY = re.compile(rb'[{,]"(?:-?\d[\d.e+-]*|true|false|null)":')
 # People save files with this mark, and send such files.
 _BYTE_ORDER_MARK = b"\xef\xbb\xbf"
 
@@ -55,22 +54,35 @@ def _is_json(data: bytes) -> bool:
     return True
 
 
-def _refuse_other_keys(value: object) -> None:
-    if isinstance(value, (dict, frozendict)):
-        for key, member in value.items():
-            if not isinstance(key, str):
-                raise TypeError(f"JSON cannot hold the dictionary key {key!r}, which would come back as text: use str(key)")
-            _refuse_other_keys(member)
-    elif isinstance(value, (list, tuple)):
-        for item in value:
-            _refuse_other_keys(item)
+_PLAIN_TYPES = frozenset({type(None), bool, int, float, str})
+
+
+def _refuse_other_types(whole: object) -> None:
+    """JSON takes an enum, a named tuple or an OrderedDict for its base type, and a number as a key for text."""
+    parts: list = [whole]
+    for part in parts:
+        if (kind := type(part)) in _PLAIN_TYPES:
+            continue
+        if kind is list or kind is tuple:
+            parts += part
+        elif kind is dict or kind is frozendict:
+            for key in part:
+                if type(key) is not str:
+                    raise TypeError(f"JSON cannot hold the dictionary key {key!r}, which would come back as text: use str(key)")
+            parts += part.values()
+        else:
+            plain = next(base for base in kind.__mro__ if base.__module__ == "builtins").__name__
+            raise TypeError(f"the state cannot hold a {kind.__name__}, which would lose its class: use {plain}(value)")
 
 
 def _to_stored(value: object) -> bytes:
     """Raises an error for a value that would not come back from the state."""
     data = _to_json(value)
-    if _TRACE_OF_KEY.search(data):
-        _refuse_other_keys(value)
+    if len(data) > Limits.value_bytes:
+        raise Refusal(f"the value is too large to store: its JSON may have at most {Limits.value_bytes} bytes")
+    _refuse_other_types(value)
+    if b"\\ud" in data and re.search("[\ud800-\udbff][\udc00-\udfff]", _ENCODER.encode(value)):
+        raise ValueError("JSON cannot hold the two halves of a surrogate pair, which would come back as one character")
     if _TRACE_OF_HUGE.search(data):
         _from_json(data)
     return data
