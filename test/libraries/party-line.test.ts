@@ -163,11 +163,21 @@ for (const language of ['node', 'python'] as const) {
       }
     })
 
-    it('is left out if it does not fit, and costs no request anything', async () => {
+    it('is never left out: a call or an event that leaves it no room is refused', async () => {
       const { run } = await start(language)
-      const { answers, partyRecord } = await run(['room 100000', 'large 10000'], ALL)
-      expect([answers, partyRecord]).toEqual(['ok\nok\n', undefined])
-      expect((await run(['large 9000'], ALL)).partyRecord).toBeDefined()
+      const noRoom = "the ledger has no room left for the party line's record"
+      const lines = ['room 100000', 'large 9000', 'large 1000', 'collect 10000']
+      const live = await run(lines, ALL)
+      expect(live.answers).toMatch(new RegExp(`^ok\nok\n.*${noRoom}\nok\n$`))
+      const record = decode(live.partyRecord)
+      expect(record).toMatchObject({ '2.1': { length: 4 }, '3.1': noRoom, '4.1': ['1', '1', '1', '1'] })
+      const { answers, partyRecord } = live
+      expect(await run(lines, {}, 1000, { partyRecord })).toMatchObject({ answers, partyRecord, sent: [] })
+
+      const crowded = await run(['room 500', 'collect 10000', ...Array(6).fill(`emit ${USER}`)], ALL)
+      expect(crowded.answers).toContain('too many events')
+      expect(decode(crowded.partyRecord)).toEqual({ '2.1': ['1', '1', '1', '1'] })
+      expect(await run(['room 100', 'collect 10000'], ALL)).toMatchObject({ sent: [], partyRecord: undefined })
     })
 
     it('cannot be imitated with an event, and lacks the other calls', async () => {

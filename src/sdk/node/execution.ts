@@ -137,7 +137,8 @@ export class Execution {
     this.#readOnly = facts.readonly === true
     this.#isRaw = contract.raw === true
     this.#state = new Store(contract.tree, this.#readOnly, checkInTime, job.cache)
-    this.#party = new Party(facts.unl, facts.pubkey, job.line, facts.partyRecord)
+    const recordIn = facts.privateEvents === 1 ? this.#outputs : undefined
+    this.#party = new Party(facts.unl, facts.pubkey, job.line, facts.partyRecord, recordIn)
     const transaction = new Transaction(this.#readOnly, Number(facts.time), checkInTime, job.cache)
     this.#transaction = transaction
     this.#fileDisk = new FileDisk(this.#readOnly)
@@ -233,9 +234,9 @@ export class Execution {
       // The node reads only the end of what was printed. The hash tells these lines from any that a user has written.
       for (const warning of warnings) console.error(`ledger ${facts.lcl.slice(0, 16)}: ${warning}`)
       if (this.#contract.mayUpload !== undefined) this.#uploads.dropAbandoned()
-      this.#announcements.finish()
       const record = await this.#party.finish()
-      if (facts.privateEvents === 1) this.#outputs.addLastEvents(record)
+      this.#announcements.finish()
+      if (facts.privateEvents === 1) this.#outputs.replaceEvents(this.#outputs.holdEvents(), record)
       this.#fileDisk.save()
       this.#state.save(Number(facts.time))
       this.#jobs.save()

@@ -9,6 +9,7 @@ export class Outputs {
   readonly #sizes = new Map<string, number>()
   #total = 0
   #events = 0
+  #record = { bytes: 0, events: 0 }
 
   /** The number of additions so far, for `withdraw`. */
   get count(): number {
@@ -59,17 +60,15 @@ export class Outputs {
     this.#parts[place] = { user: EVENTS, data: lines.join('') }
   }
 
-  /** Adds all of the lines or none, in the room that is left at the end of a ledger. */
-  addLastEvents(lines: string[]): void {
-    if (lines.length === 0) return
-    // The tallies lack the lines of `replaceEvents`.
-    const events = this.#parts
-      .flatMap(({ user, data }) => (user === EVENTS ? data : []))
-      .concat(lines)
-      .join('')
-    const others = this.#total - (this.#sizes.get(EVENTS) ?? 0)
-    const fits = events.length <= Math.min(limits.allEventBytes, limits.outputBytes - others)
-    if (fits && events.split('\n').length - 1 <= limits.events) this.replaceEvents(this.holdEvents(), lines)
+  /** Changes the room that is kept for the party line's record, if it fits. A request that fails does not free it. */
+  bookRecord(room: { bytes: number; events: number }): boolean {
+    const [bytes, events] = [room.bytes - this.#record.bytes, room.events - this.#record.events]
+    if (bytes > 0 && (bytes > this.eventRoom.bytes || events > this.eventRoom.events)) return false
+    this.#record = room
+    this.#sizes.set(EVENTS, (this.#sizes.get(EVENTS) ?? 0) + bytes)
+    this.#total += bytes
+    this.#events += events
+    return true
   }
 
   withdraw(from: number): void {

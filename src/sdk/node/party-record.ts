@@ -4,7 +4,7 @@
  * agrees on it, stores it and keeps it from users, without knowing what it is. protocols/messages.md has the format.
  *
  * The record is part of the result. It must therefore hold nothing in which nodes with equal states and answers differ,
- * such as who was silent, and it must never cost a request its room in the outputs.
+ * such as who was silent. Each call books its room in the outputs, so that no later event can crowd it out.
  */
 import { parseJson } from './json.ts'
 
@@ -14,7 +14,20 @@ export type Entry = number | (string | null)[] | string
 const NOBODY = '0'.repeat(64)
 /** `emitTo` names each key once, so no user's input can make it write this. */
 export const RECORD_HEAD = `~${NOBODY},${NOBODY} party `
-const PART = /.{1,60000}/g
+const PART_CHARACTERS = 60_000
+const PART = new RegExp(`.{1,${PART_CHARACTERS}}`, 'g')
+
+/** What an entry adds to the record's JSON. */
+export function bytesOfEntry(topic: string, entry: Entry): number {
+  return topic.length + '{"":}'.length + Buffer.byteLength(JSON.stringify(entry))
+}
+
+/** The room among the events for a record with this much JSON. */
+export function roomOfRecord(jsonBytes: number): { bytes: number; events: number } {
+  const characters = 4 * Math.ceil(jsonBytes / 3)
+  const events = Math.ceil(characters / PART_CHARACTERS)
+  return { bytes: characters + events * `${RECORD_HEAD}""\n`.length, events }
+}
 
 /** Returns the lines of the events. */
 export function encodeRecord(entries: ReadonlyMap<string, Entry>): string[] {

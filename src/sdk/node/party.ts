@@ -17,7 +17,8 @@ import { parseExact, toJson } from './exact-json.ts'
 import { parseJson } from './json.ts'
 import { marks } from './marks.ts'
 import { checkRecordedNumber, Median } from './median.ts'
-import { decodeRecord, type Entry, encodeRecord } from './party-record.ts'
+import type { Outputs } from './outputs.ts'
+import { bytesOfEntry, decodeRecord, type Entry, encodeRecord, roomOfRecord } from './party-record.ts'
 import { runningNow, setRunningTimeout } from './running-clock.ts'
 
 export type Listener = (node: string, message: Buffer) => void
@@ -58,6 +59,10 @@ interface Call {
 
 const nameAll = (nodes: string[]): string => nodes.map((node) => node.slice(0, 8)).join(', ') || 'none'
 
+const NO_ROOM = "the ledger has no room left for the party line's record"
+/** The room in the record that a call books before it sends anything: for any refusal, and for a job's outcome. */
+const ENTRY_BYTES = { refusal: 200, outcome: 32 }
+
 /** Runs the contract's `accept`, and says why it rejects a value. A faulty validator's value may well make it throw. */
 function findObjection(accept: () => unknown): string | null {
   let verdict: unknown
@@ -77,6 +82,8 @@ export class Party implements PartyLine {
   /** How this execution's calls have ended, and in a replay how they ended on the network, by topic. */
   readonly #record = new Map<string, Entry>()
   readonly #replayed: ReadonlyMap<string, unknown> | undefined
+  readonly #outputs: Outputs | undefined
+  #recordBytes = 0
   readonly #agreements: Promise<unknown>[] = []
   /** Unread messages by topic. A topic is the number of a request and of a round within it. */
   readonly #inbox = new Map<string, { node: string; json: string }[]>()
@@ -97,7 +104,9 @@ export class Party implements PartyLine {
   #request = 0
   #round = 0
 
-  constructor(unl: readonly string[], self: string, line: Line | null, replayed?: string) {
+  /** @param outputs where the record needs room, if the node takes one */
+  constructor(unl: readonly string[], self: string, line: Line | null, replayed?: string, outputs?: Outputs) {
+    this.#outputs = outputs
     this.#replayed = replayed === undefined ? undefined : decodeRecord(replayed)
     this.#unl = [...unl].sort()
     this.#self = self
@@ -188,17 +197,27 @@ export class Party implements PartyLine {
     check: (entry: unknown) => Result,
     agree: (call: Call) => Promise<Result>
   ): Promise<Result> {
-    const call = this.#begin(timeoutMs)
+    const call = this.#begin(timeoutMs, ENTRY_BYTES.refusal)
     const entry = this.#replayed?.get(call.topic)
+    const earlier = this.#agreements.slice(-1)
+    const record = (ending: Entry): boolean => {
+      const fits = this.#book(bytesOfEntry(call.topic, ending) - ENTRY_BYTES.refusal)
+      if (fits) this.#record.set(call.topic, ending)
+      return fits
+    }
+    const obtain = async (): Promise<Result> => {
+      if (typeof entry === 'string') throw new Refusal(entry)
+      // As on a network, `accept` runs only once the caller waits.
+      return entry === undefined ? await agree(call) : check(await entry)
+    }
     const run = async (): Promise<Result> => {
       try {
-        if (typeof entry === 'string') throw new Refusal(entry)
-        // As on a network, `accept` runs only once the caller waits.
-        const result = entry === undefined ? await agree(call) : check(await entry)
-        this.#record.set(call.topic, result)
-        return result
+        // Calls that overlap end in any order, but all nodes must run out of room at the same one.
+        const result = await obtain().finally(() => Promise.allSettled(earlier))
+        if (record(result)) return result
+        throw new Refusal(NO_ROOM)
       } catch (error) {
-        if (error instanceof Refusal) this.#record.set(call.topic, error.message)
+        if (error instanceof Refusal && !record(error.message)) record(NO_ROOM)
         throw error
       }
     }
@@ -248,8 +267,16 @@ export class Party implements PartyLine {
     throw new Refusal(NO_RESULT[kind])
   }
 
-  #begin(timeoutMs: number): Call {
+  /** Adds this much JSON to the room of the record, or frees it. */
+  #book(bytes: number): boolean {
+    const fits = this.#outputs?.bookRecord(roomOfRecord(this.#recordBytes + bytes)) ?? true
+    if (fits) this.#recordBytes += bytes
+    return fits
+  }
+
+  #begin(timeoutMs: number, entryBytes = 0): Call {
     if (this.#line === null) throw new Refusal(NO_LINE)
+    if (!this.#book(entryBytes + (this.#round === 0 ? ENTRY_BYTES.outcome : 0))) throw new Refusal(NO_ROOM)
     if (this.#outcome === 'none') this.#outcome = 'agreed'
     const hasTime = timeoutMs > 0 && this.#used.waitMs < limits.partyWaitMs
     return { topic: `${this.#request}.${++this.#round}`, timeoutMs, endMs: this.#clock.now() + timeoutMs, hasTime }

@@ -50,7 +50,7 @@ class Ledger:
         self._read_only = facts.get("readonly") is True
         self.state: State = State(tree, self._read_only, self._check_in_time, self._cache)  # JSON values by key.
         self._marks = _Marks(facts)
-        party = PartyLine(line, facts["unl"], facts["pubkey"], self._marks, facts.get("partyRecord"))
+        party = PartyLine(line, facts["unl"], facts["pubkey"], self._marks, facts.get("partyRecord"), self._has_room_for_record)
         self.party: PartyLine = party  # Talks to the other nodes, but not in a read.
         self.time: int = int(facts["time"])  # The ledger's time in seconds since 1970. Use it in place of the clock.
         self.hash: str = facts["lcl"]  # The ledger's hash, in hex.
@@ -159,22 +159,31 @@ class Ledger:
 
         def has_room() -> bool:
             """False once the outputs are so full that a healthy job might fail for lack of room."""
-            shares = self._event_count / Limits.events, len(self._events) / Limits.all_event_bytes, self._output_bytes / Limits.output_bytes
+            size, count = self._record_room
+            shares = (self._event_count + count) / Limits.events, (len(self._events) + size) / Limits.all_event_bytes, (self._output_bytes + size) / Limits.output_bytes
             return 2 * max(shares) <= 1
 
         return self._jobs.run_due(self._marks, sender, ticks, has_requests, has_on_ledger, run, has_room)
 
-    def _fits_events(self, lines: list[bytes], share: float) -> bool:
-        room = min(Limits.all_event_bytes - len(self._events), share * Limits.output_bytes - self._output_bytes)
-        return sum(map(len, lines)) <= room and self._event_count + len(lines) <= Limits.events
+    @property
+    def _record_room(self) -> tuple[int, int]:
+        """The bytes and the events that are kept free for the party line's record."""
+        return self.party._record_room if self._may_emit_to else (0, 0)
+
+    def _fits_events(self, size: int, count: int) -> bool:
+        kept_size, kept_count = self._record_room
+        room = min(Limits.all_event_bytes - len(self._events), _SEND_SHARE * Limits.output_bytes - self._output_bytes)
+        return size + kept_size <= room and self._event_count + count + kept_count <= Limits.events
+
+    def _has_room_for_record(self, size: int, count: int) -> bool:
+        return not self._may_emit_to or self._fits_events(size, count)
 
     def _add_party_record(self) -> None:
-        """Adds all of it or nothing, in the room that is left at the end of a ledger."""
-        if self._may_emit_to and self._fits_events(lines := _encode_record(self.party._record), 1):
-            self._events += b"".join(lines)
+        if self._may_emit_to:
+            self._events += b"".join(_encode_record(self.party._record))
 
     def _add_events(self, lines: list[bytes]) -> None:
-        if not self._fits_events(lines, _SEND_SHARE):
+        if not self._fits_events(sum(map(len, lines)), len(lines)):
             raise Refusal("too many events in one ledger")
         data = b"".join(lines)
         self._events += data
@@ -220,7 +229,7 @@ class Ledger:
     def _write(self, user: str, data: bytes, share: float) -> bool:
         output = self._outputs[user]
         size, start = len(data), len(output)
-        if size > share * Limits.user_output_bytes - start or size > share * Limits.output_bytes - self._output_bytes:
+        if size > share * Limits.user_output_bytes - start or size > share * Limits.output_bytes - self._output_bytes - self._record_room[0]:
             return False
         self._writes.append((user, start))
         self._output_bytes += size

@@ -18,7 +18,7 @@ from .limits import Limits, Refusal
 from .lines import _Channel, _DescriptorLine
 from .marks import _Marks
 from .median import _Median
-from .party_record import _decode_record
+from .party_record import _bytes_of_entry, _decode_record, _room_of_record
 from .running_clock import _running_clock
 from .values import _parse_json, _refuse_coroutine, _to_json
 
@@ -39,10 +39,21 @@ class PartyLine:
 
     # An agreement's unit of time is its timeout divided by this number.
     _AGREEMENT_UNITS = 50
+    _NO_ROOM = "the ledger has no room left for the party line's record"
+    # The room in the record that a call books before it sends anything: for any refusal, and for a job's outcome.
+    _REFUSAL_BYTES, _OUTCOME_BYTES = 200, 32
 
     def __init__(
-        self, line: _DescriptorLine | _Channel | None, unl: list[str], own: str, marks: _Marks | None = None, replayed: str | None = None
+        self,
+        line: _DescriptorLine | _Channel | None,
+        unl: list[str],
+        own: str,
+        marks: _Marks | None = None,
+        replayed: str | None = None,
+        has_room: Callable[[int, int], bool] = lambda *_: True,
     ) -> None:
+        # The record's bytes of JSON, and the bytes and events that the ledger keeps free for it.
+        self._record_bytes, self._record_room, self._has_room = 0, (0, 0), has_room
         # How this execution's calls have ended, and in a replay how they ended on the network, by topic.
         self._record: dict[str, object] = {}
         self._replayed = _decode_record(replayed)
@@ -141,16 +152,32 @@ class PartyLine:
 
     def _recorded(self, timeout: float, check: Callable[[object], Any], agree: Callable[[tuple], Any]) -> Any:
         """Makes a call under the next topic, or takes it from the replayed record, and records its result or its refusal."""
-        call = (*self._begin(timeout), timeout)
+        call = (*self._begin(timeout, self._REFUSAL_BYTES), timeout)
         topic = call[0].decode()
+
+        def record(ending: object) -> bool:
+            if fits := self._book(_bytes_of_entry(topic, ending) - self._REFUSAL_BYTES):
+                self._record[topic] = ending
+            return fits
+
         try:
             if isinstance(entry := self._replayed.get(topic), str):
                 raise Refusal(entry)
-            self._record[topic] = check(entry) if topic in self._replayed else agree(call)
+            if not record(check(entry) if topic in self._replayed else agree(call)):
+                raise Refusal(self._NO_ROOM)
         except Refusal as refusal:
-            self._record[topic] = str(refusal)
+            if not record(str(refusal)):
+                record(self._NO_ROOM)
             raise
         return self._record[topic]
+
+    def _book(self, json_bytes: int) -> bool:
+        """Adds this much JSON to the room of the record, or frees it. A request that fails does not free its part."""
+        size, count = _room_of_record(self._record_bytes + json_bytes)
+        if json_bytes > 0 and not self._has_room(size - self._record_room[0], count - self._record_room[1]):
+            return False
+        self._record_bytes, self._record_room = self._record_bytes + json_bytes, (size, count)
+        return True
 
     def _outcome_of_job(self, has_failed: bool) -> str:
         """A job's next try depends on how its calls have failed. Nothing else does, so only a failed job records that."""
@@ -207,9 +234,11 @@ class PartyLine:
             raise Refusal(no_result)
         return agreement.result
 
-    def _begin(self, timeout: float) -> tuple[bytes, float, bool]:
+    def _begin(self, timeout: float, entry_bytes: int = 0) -> tuple[bytes, float, bool]:
         """Returns the call's topic, its end, and whether it has any time."""
         self._open_line()
+        if not self._book(entry_bytes + (self._OUTCOME_BYTES if self._round == 0 else 0)):
+            raise Refusal(self._NO_ROOM)
         self._round += 1
         if self._outcome == "none":
             self._outcome = "agreed"

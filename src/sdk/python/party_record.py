@@ -6,6 +6,18 @@ _RECORD_HEAD = b"~%s,%s party " % (b"0" * 64, b"0" * 64)
 _RECORD_PART = 60000
 
 
+def _bytes_of_entry(topic: str, entry: object) -> int:
+    """Returns what an entry adds to the record's JSON."""
+    return len(_to_json({topic: entry}))
+
+
+def _room_of_record(json_bytes: int) -> tuple[int, int]:
+    """Returns the bytes and the number of the events for a record with this much JSON."""
+    characters = (json_bytes + 2) // 3 * 4
+    events = (characters + _RECORD_PART - 1) // _RECORD_PART
+    return characters + events * len(_RECORD_HEAD + b'""\n'), events
+
+
 def _encode_record(entries: dict[str, object]) -> list[bytes]:
     """Returns the lines of the events."""
     if not entries:
