@@ -28,7 +28,7 @@ export const PYTHON_CONTRACT: Outline = {
   'Keep data': {
     names: ['State'],
     differences: [
-      '`set` refuses bytes, sets, NaN and numbers as dictionary keys. A tuple comes back as a list.',
+      '`set` refuses bytes, sets, NaN, numbers as dictionary keys, and subclasses such as an enum or a `Counter`. A tuple comes back as a list.',
       '`range` returns the (key, value) pairs from `start` to before `end`, and the `start` of the next page, or None on the last.'
     ]
   },
@@ -111,11 +111,11 @@ export const GO_CONTRACT: Outline = {
     ]
   },
   'Keep data': {
-    names: ['State', 'Range', 'Entry'],
+    names: ['State', 'Range', 'Entry', 'Source'],
     differences: [
       'Errors are panics, which fail only the current request.',
       '`Get` decodes as `Request.JSON` does. If the key is missing, it returns false and leaves `target` alone.',
-      "`Set` stores only a struct's exported fields, and refuses a string that is not UTF-8, so keep bytes in a `[]byte`.",
+      '`Set` refuses a field whose value JSON would drop, such as an unexported one without the tag `json:"-"`. It also refuses a string that is not UTF-8, so keep bytes in a `[]byte`.',
       "A `Range` field's zero value means its default. `next` is empty on the last page."
     ]
   },

@@ -14,7 +14,14 @@ import { installBetterSqlite, NEEDS_CXX } from '../../helpers/sqlite-builds.ts'
 const { name, commit } = PREVIOUS_RELEASE
 
 /** Patterns for the names of tests that today's libraries fail on purpose. CHANGELOG.md names these changes. */
-const CHANGED: string[] = []
+const CHANGED = [
+  // A Go program with migrations must embed its source.
+  'a list of migrations in Go',
+  'the library for go.*runs each migration once',
+  // The state has a further file for the migrations.
+  "lets no statement cost another request's change",
+  'the record of the party line.*is left out if it does not fit'
+]
 
 process.env.PATH = pathToPython()
 
