@@ -13,6 +13,7 @@ export {
   writeConfig
 } from './create.ts'
 export { findOriginalRoot, isDeployed } from './deployed.ts'
+export { refuseDroppedVariables } from './dropped-variables.ts'
 export { ConfigError, type ConfigErrorCode, type ConfigProblem, variableOf } from './errors.ts'
 export { parseJsonObject } from './json.ts'
 export { COMPATIBILITY_KEYS, EVERYDAY_KEYS } from './key-groups.ts'
@@ -30,6 +31,7 @@ export {
   findLostHistory,
   LOST_HISTORY_REMEDY,
   markNetwork,
+  readMark,
   refuseLostHistory,
   requireMarkedNetwork
 } from './network-mark.ts'

@@ -14,7 +14,7 @@ import { NodeError } from '../base/util/node-error.ts'
 import { contractPaths } from './paths.ts'
 
 /** Returns null if the directory has had no network, and '' if it is unknown which one it had. */
-async function readMark(dir: string): Promise<string | null> {
+export async function readMark(dir: string): Promise<string | null> {
   const { networkMark, log } = contractPaths(dir)
   // Release 0.12 wrote no mark. But the first execution, which needs a genesis, creates this log even without output.
   if (!(await exists(networkMark))) return (await exists(`${log}/contract.stdout.log`)) ? '' : null
@@ -31,7 +31,7 @@ export async function markNetwork(dir: string, networkId: Hash): Promise<void> {
 }
 
 export const LOST_HISTORY_REMEDY =
-  'mount its volume, or put it back. If it is lost, restore a backup into a new directory, or see "A lost history" in docs/recovery.md'
+  'mount its volume, or put it back. If it is lost, run `hp-p2p join` with this directory and the address of another node, and the node keeps its key. Without another node, see "A lost history" in docs/recovery.md'
 
 const describeLoss = (dir: string): string =>
   `${contractPaths(dir).hist} has no ledgers, but this directory already belongs to a network, and would found a second one`

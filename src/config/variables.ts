@@ -97,15 +97,14 @@ export async function findVariables(dir: string): Promise<Variables> {
   return { ...noted, ...own }
 }
 
-/** Replaces the note, and returns the names that only the old one had. */
-export async function noteVariables(dir: string, variables: Variables = own): Promise<string[]> {
+/** Replaces the note. */
+export async function noteVariables(dir: string, variables: Variables = own): Promise<void> {
   const names = keysOf(variables).map(variableOf)
   const next = Object.fromEntries(names.map((name) => [name, name === SECKEY ? WITHHELD : variables[name]]))
   const before = await readNotedVariables(dir).catch(() => null)
   // An unchanged note is left alone, so that a node can start on a full disk.
-  if (JSON.stringify(before) === JSON.stringify(next)) return []
+  if (JSON.stringify(before) === JSON.stringify(next)) return
   const path = contractPaths(dir).environment
   if (names.length === 0) await rm(path, { force: true })
   else await replaceFile(path, `${JSON.stringify(next, null, 2)}\n`)
-  return Object.keys(before ?? {}).filter((name) => !names.includes(name))
 }

@@ -21,6 +21,7 @@ import {
   type NodeConfig,
   noteVariables,
   ownVariables,
+  refuseDroppedVariables,
   refuseLostHistory,
   variableOf
 } from '../../config/index.ts'
@@ -76,6 +77,7 @@ async function prepare(dir: string, admin: NodeConfig['admin']): Promise<NodeCon
   await refuseLostHistory(dir)
   // The lock comes next: the directory may belong to another user, or its running node may hold the ports.
   await (await acquireNodeLock(dir)).release()
+  await refuseDroppedVariables(dir)
   await ensureContractDirs(dir)
   config.warnings.push(...(await closeToOthers(dir)))
   const { bin, cfg, ledgers } = contractPaths(dir)
@@ -83,8 +85,7 @@ async function prepare(dir: string, admin: NodeConfig['admin']): Promise<NodeCon
   if (!(await exists(ledgers))) await makeDurable(bin, cfg)
   // These errors name hp.cfg, so an address from the command line is left to the console's own error.
   await checkPorts(admin === undefined ? config : { ...config, admin: undefined })
-  const gone = await noteVariables(dir)
-  if (gone.length > 0) config.warnings.push(`this start lacks ${gone.join(', ')}, which the node had before`)
+  await noteVariables(dir)
   return admin === undefined ? config : { ...config, admin }
 }
 

@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -71,6 +71,12 @@ it('runs, lists, backs up and restores a node whose settings and key come from t
     node.kill('SIGKILL')
   }
   expect(await readConfig('node')).toEqual(written)
+  const { HP_P2P_CFG_IP: _, ...withoutIp } = env
+  const restart = spawnSync(process.execPath, [BIN, 'run', at('node')], { env: withoutIp, timeout: 60_000 })
+  expect([restart.status, String(restart.stderr)]).toEqual([
+    1,
+    expect.stringContaining('lacks HP_P2P_CFG_IP=127.0.0.1,')
+  ])
 
   const { stdout } = await callCli(['restore', at('whole'), at('bare')])
   // It is the only validator, so `run` alone would close no ledger.

@@ -68,6 +68,7 @@ async function recover({ type, pressCtrlC, path }: Reader): Promise<void> {
       return lastExecution?.seq === seq
     })
     await pressCtrlC(/hp-p2p run/)
+    await type('rm ../node/hist/environment')
     plan = (await type(command))()
   }
   await type(`${command} --accept ${find(/recovery +(\w{64})/, plan)}`)

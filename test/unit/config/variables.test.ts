@@ -13,6 +13,7 @@ import {
   loadConfig,
   noteVariables,
   readRecoveries,
+  refuseDroppedVariables,
   replaceKey,
   takeVariables,
   useVariables,
@@ -101,10 +102,23 @@ describe('settings from the environment', () => {
     give({ history: '20' })
     expect(await load()).toMatchObject({ history: 20, network: { announce: ['/dns4/a/tcp/1/ws'] } })
     give({})
-    expect(await noteVariables(dir)).toEqual(['HP_P2P_CFG_ANNOUNCE', 'HP_P2P_CFG_HISTORY'])
+    await noteVariables(dir)
     expect((await load()).history).toBe('full')
     await writeFile(contractPaths(dir).environment, '{')
     expect(await failureOf(load())).toMatch('is damaged')
+  })
+
+  it('refuses a start that lacks one, unless that is harmless or changes nothing', async () => {
+    await createContractDir(dir)
+    const restart = async (before: Record<string, string>) => {
+      give(before)
+      await noteVariables(dir)
+      await refuseDroppedVariables(dir)
+      give({})
+      await refuseDroppedVariables(dir)
+    }
+    await expect(restart({ ip: '127.0.0.1', history: '30d' })).rejects.toThrow(/lacks \w+IP=127.0.0.1 \w+HISTORY=30d,/)
+    await restart({ ip: '::', restrict: 'true', history: 'full', loglevel: 'debug' })
   })
 })
 
