@@ -17,6 +17,7 @@ import { examineSavedKeys } from './diagnosis/saved-keys.ts'
 import { logStart } from './diagnosis/setup-warnings.ts'
 import { StandstillWatch } from './diagnosis/standstill.ts'
 import { Gathering } from './gathering.ts'
+import { rescueKeys } from './key-rescue.ts'
 import type { Monitoring } from './monitoring/index.ts'
 import type { NodeView } from './node-view.ts'
 import { checkProposalSafety } from './quorum-guard.ts'
@@ -73,6 +74,7 @@ export async function serveOperator(
   seekAdmission(node, () => source.status().sync === 'synced').catch((error: unknown) => lifecycle.fail(error))
   logStart(node)
   logRisks(node)
+  rescueKeys(node)
   return source
 }
 

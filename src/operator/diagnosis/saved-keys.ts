@@ -1,6 +1,6 @@
 /**
- * Checks that the keys with which a node runs are still in their files. A node never writes them back, because a volume
- * that was closed on purpose looks like a deleted file. It reports the loss while a backup can still save them.
+ * Checks that the keys with which a node runs are still in their files. It reports a loss while a backup can still
+ * save them. ../key-rescue.ts makes a copy where that is safe.
  *
  * No message quotes a file's content.
  */
@@ -53,6 +53,10 @@ function findLoss(path: string, judge: Judge, mayBeRemoved = false): Loss | null
 const holdsKey = (text: string, { keys }: NodeConfig): boolean =>
   orElse(() => parseSecretKey(text), null)?.publicKey === keys.publicKey
 
+/** A script may decrypt this file for the start, and then delete it. */
+const findLossInKeyFile = (path: string, config: NodeConfig): Loss | null =>
+  findLoss(path, (text) => (holdsKey(text, config) ? null : LACKS_KEY), true)
+
 /** Finds what keeps the next start from getting the key in use. The operator may have moved it to another file since. */
 function findKeyLosses(config: NodeConfig): [string, Loss | null][] {
   const { dir, overridden = [] } = config
@@ -74,11 +78,9 @@ function findKeyLosses(config: NodeConfig): [string, Loss | null][] {
   })
   if (isElsewhere && ofConfig !== null && ofConfig !== LACKS_KEY) ofConfig.isMild = true
   if (keyFile === undefined) return [[path, ofConfig]]
-  // A script may decrypt this file for the start, and then delete it.
-  const ofKeyFile = findLoss(keyFile, (text) => (holdsKey(text, config) ? null : LACKS_KEY), true)
   return [
     [path, ofConfig],
-    [keyFile, ofKeyFile]
+    [keyFile, findLossInKeyFile(keyFile, config)]
   ]
 }
 
@@ -90,6 +92,29 @@ function judgeIntegrations(text: string, running: readonly Integration[]): Loss 
   return tryParseJson(text, { structure: 1024 * 1024, depth: 8 }) === undefined
     ? { what: 'is not valid JSON', isMild: true }
     : null
+}
+
+export type KeyKind = 'node' | 'integrations'
+
+/** Says of each kind whether a file has its keys. `unclear` is for a mild loss. */
+export function findUnsavedKeys(
+  config: NodeConfig,
+  integrations: readonly Integration[]
+): Record<KeyKind, 'saved' | 'lost' | 'unclear'> {
+  const judge = (loss: Loss | null) => {
+    if (loss === null) return 'saved'
+    return loss.isMild ? 'unclear' : 'lost'
+  }
+  // A key that came from a variable is meant to be in no file.
+  const isInFile = config.settings !== undefined && !config.overridden?.includes('seckey')
+  // The last entry is the file from which the next start would take the key.
+  let ofNode = isInFile ? (findKeyLosses(config).at(-1)?.[1] ?? null) : null
+  // An hp.cfg that no longer names the key file has not taken the key out of it.
+  if (ofNode !== null && config.keyFile !== undefined) ofNode = findLossInKeyFile(config.keyFile, config)
+  const path = contractPaths(config.dir).integrations
+  const ofIntegrations =
+    integrations.length > 0 ? findLoss(path, (text) => judgeIntegrations(text, integrations)) : null
+  return { node: judge(ofNode), integrations: judge(ofIntegrations) }
 }
 
 export function examineSavedKeys(config: NodeConfig, integrations: readonly Integration[]): DoctorCheck[] {
