@@ -7,15 +7,15 @@
  */
 
 import { randomBytes } from 'node:crypto'
-import { lstat, mkdir, readdir, realpath, rename, stat } from 'node:fs/promises'
-import { dirname, resolve } from 'node:path'
+import { access, chmod, constants, lstat, mkdir, readdir, realpath, rename, rmdir, stat } from 'node:fs/promises'
+import { dirname, join, resolve } from 'node:path'
 import * as v from 'valibot'
 import { CodecError, decodeApprovals, hasWork, networkIdOf } from '../../base/codec/index.ts'
 import * as pb from '../../base/codec/pb/consensus.ts'
 import type { ConfigApproval, Hash, LedgerHeader, PublicKey } from '../../base/model/index.ts'
 import { RESTORED_MS_META } from '../../base/model/webhook.ts'
 import { inDraftFolder } from '../../base/system/drafts.ts'
-import { syncFolder, syncUpwards } from '../../base/util/durable-file.ts'
+import { syncDir, syncFolder, syncUpwards } from '../../base/util/durable-file.ts'
 import { makeDirs, removeAll, statOrNull } from '../../base/util/files.ts'
 import { errorCodeOf } from '../../base/util/thrown.ts'
 import {
@@ -57,6 +57,9 @@ const NO_PRIVATE_FILES =
   'the release that made this backup saved no private files: if the contract keeps any beside state/, such as a key, copy them from the old directory before the first start'
 const LACKS_PROGRAM =
   'a file of the program is missing in the backup: compare bin/ with that of another node or backup before the first start'
+
+/** What a killed restore has left in a prepared folder. */
+const INNER_DRAFT = /^restore\.[0-9a-f]{12}\.part$/
 
 export interface RestoreOptions extends LedgerProgress, ProgramCheck {
   /** Also restores the ledgers beyond the saved state. The node must then execute them with their agreed results. */
@@ -113,7 +116,8 @@ export async function restoreBackup(
   await checkPlace(place)
   await using archive = await ArchiveReader.open(source, 'backup', options.signal, options.identities)
   await using frames = new FrameQueue(archive.frames(backupFrameBytes))
-  const draft = `${place}.${randomBytes(6).toString('hex')}.part`
+  const isInside = await isPrepared(place)
+  const draft = `${isInside ? join(place, 'restore') : place}.${randomBytes(6).toString('hex')}.part`
   try {
     // Nothing is created for a stream that is no backup.
     await frames.peek()
@@ -125,7 +129,7 @@ export async function restoreBackup(
       const report = await new Restore(archive, frames, draft, options).run()
       await archive.checkRest()
       options.signal?.throwIfAborted()
-      await putInPlace(draft, place)
+      await (isInside ? moveUp(draft, place) : putInPlace(draft, place))
       return { ...report, dir: place }
     })
   } catch (error) {
@@ -162,9 +166,30 @@ async function checkPlace(place: string): Promise<void> {
     if (errorCodeOf(error) === 'ENOTDIR') throw new ArchiveError('exists', `${place} is a file: name a new directory`)
     throw toArchiveError(error, `${place} cannot be read`)
   })
-  if (names.length > 0) {
+  if (names.some((name) => !INNER_DRAFT.test(name))) {
     throw new ArchiveError('exists', `${place} already exists and is not empty: restore into a new directory`)
   }
+}
+
+/** True for a folder that this user cannot replace, such as one that root has made for it in /var/lib. */
+async function isPrepared(place: string): Promise<boolean> {
+  if ((await statOrNull(place)) === null) return false
+  return await access(dirname(place), constants.W_OK).then(
+    () => false,
+    () => true
+  )
+}
+
+/** hist/ comes first, which fails if another restore was quicker. cfg/ comes last, because it makes the folder a node's. */
+async function moveUp(draft: string, place: string): Promise<void> {
+  await syncFolder(draft)
+  await chmod(place, NODE_DIR_MODE)
+  const others = (await readdir(draft)).filter((name) => name !== 'hist' && name !== 'cfg')
+  for (const name of ['hist', ...others]) await rename(join(draft, name), join(place, name))
+  await syncDir(place)
+  await rename(join(draft, 'cfg'), join(place, 'cfg'))
+  await rmdir(draft)
+  await syncDir(place)
 }
 
 async function putInPlace(draft: string, place: string): Promise<void> {

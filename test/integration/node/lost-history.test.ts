@@ -18,12 +18,12 @@ import { runCli } from '../../helpers/cli.ts'
 import { makeTempDir } from '../../helpers/cluster.ts'
 import { TRUE } from '../../helpers/needs.ts'
 
-/** Modes do not bind root, so a read-only mount is faked. */
+/** Modes do not bind root, so a read-only mount is faked. A final `$` leaves the subfolders writable. */
 const readOnly = vi.hoisted(() => new Set<string>())
 vi.mock('node:fs/promises', async (original) => {
   const real = await original<typeof import('node:fs/promises')>()
   const refuse = (path: unknown) => {
-    if ([...readOnly].some((folder) => String(path).startsWith(folder)))
+    if ([...readOnly].some((folder) => `${path}$`.startsWith(folder)))
       throw Object.assign(new Error('read-only file system'), { code: 'EROFS' })
   }
   const access: typeof real.access = async (path, mode) => {
@@ -114,6 +114,21 @@ it('protects a restored directory before its first start, and saves no private f
   const restored = contractPaths((await restoreBackup(`${dir}.hpb`, `${dir}.restored`)).dir)
   unmount(restored.hist)
   await expect(start(restored.dir)).rejects.toThrow(REFUSAL)
+})
+
+it('restores into an empty folder whose parent is read-only, and removes the draft of a killed restore', async () => {
+  const { dir, networkId } = await found()
+  await backupDirectory(dir, `${dir}.hpb`)
+  const parent = await makeTempDir()
+  const place = join(parent, 'prepared')
+  fs.mkdirSync(join(place, 'restore.0123456789ab.part/cfg'), { recursive: true })
+  const { ino } = fs.statSync(place)
+  readOnly.add(`${parent}$`)
+  onTestFinished(() => readOnly.clear())
+  await restoreBackup(`${dir}.hpb`, place)
+  expect(fs.statSync(place)).toMatchObject({ ino, mode: 0o40700 })
+  expect(fs.readdirSync(place)).toEqual(['bin', 'cfg', 'hist', 'log', 'state'])
+  expect(await start(place)).toBe(networkId)
 })
 
 it("refuses another network's hist/", async () => {
