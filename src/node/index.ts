@@ -42,6 +42,7 @@ import { NATIVE_PLATFORM } from './platform.ts'
 export { NodeError } from '../base/util/node-error.ts'
 export { forgetVotes } from '../engine/replication/stopped.ts'
 export { type Joined, type JoinOptions, prepareJoin } from '../governance/join/prepare.ts'
+export { prepareRejoin } from '../governance/join/rejoin.ts'
 export { acceptRecoveries, type RecoveryReport, recover } from '../operator/offline/recover.ts'
 
 export interface StartOptions {

@@ -10,7 +10,7 @@ import type { History } from '../../base/model/history.ts'
 import { describeSpan, durationMs, isBareM, spellOutM } from '../../base/util/duration.ts'
 import { formatBytes, formatCount } from '../../base/util/format.ts'
 import { shellWord } from '../../base/util/shell-word.ts'
-import { LOG_LEVELS, loadConfig, type NodeConfig } from '../../config/index.ts'
+import { isContractDir, LOG_LEVELS, loadConfig, type NodeConfig } from '../../config/index.ts'
 import { nameAfterHost, saveDefaultName } from '../../config/names.ts'
 import type { Joined, JoinOptions, NodeProgress, RunningNode } from '../../node/index.ts'
 import { CliError, EXIT } from '../errors.ts'
@@ -128,9 +128,10 @@ export async function addressesOf({ addresses, inviter }: Invitation): Promise<s
   return addresses.map((address) => `${address}/p2p/${toPeerId(inviter)}`)
 }
 
-function joinAny(addresses: string[], options: Omit<JoinOptions, 'address'>): Promise<Joined> {
-  const join = async (address: string) => await (await loadNode()).prepareJoin({ ...options, address })
-  return tryAddresses(addresses, join, printNote)
+async function joinAny(addresses: string[], options: Omit<JoinOptions, 'address'>): Promise<Joined> {
+  const { prepareJoin, prepareRejoin } = await loadNode()
+  const prepare = (await isContractDir(options.dir)) ? prepareRejoin : prepareJoin
+  return await tryAddresses(addresses, (address) => prepare({ ...options, address }), printNote)
 }
 
 function announceWait(key: string, isListed: boolean, { start }: JoinCommandOptions): void {
@@ -275,7 +276,7 @@ export function addJoinCommand(program: Command): void {
     .addOption(new Option('--loglevel <level>', 'what to log').choices(LOG_LEVELS))
     .addHelpText(
       'after',
-      '\n<address> is that of any node, or a line from `hp-p2p invite`. Without such a line, the node waits until a closed network admits it.\nWithout <dir>, the node is made in $HP_P2P_DIR, or else in ./node.\n\nExample:\n  hp-p2p join ./mynode /dns4/node.example/tcp/22860/ws/p2p/12D3KooW...\n  hp-p2p join ./mynode hpinvite1_...'
+      '\n<address> is that of any node, or a line from `hp-p2p invite`. Without such a line, the node waits until a closed network admits it.\nWithout <dir>, the node is made in $HP_P2P_DIR, or else in ./node. A node that has lost its hist/ joins again in its own directory, and keeps its key.\n\nExample:\n  hp-p2p join ./mynode /dns4/node.example/tcp/22860/ws/p2p/12D3KooW...\n  hp-p2p join ./mynode hpinvite1_...'
     )
     .action(runJoin)
 }

@@ -86,7 +86,7 @@ export interface JoinOptions {
   /** Multiaddr of one node of the network. */
   address: string
   /** The node's key, in place of a new one. Unless it is sure to be unused, the node counts as having lost its journal. */
-  key?: { pair: KeyPair; isUnused: boolean }
+  key?: Omit<OwnKey, 'isNew'>
   /** The expected network id, full or bare, or null to accept any network. */
   network: string | null
   /** The hashes of the recoveries that the operator accepts. */
@@ -170,6 +170,8 @@ interface OwnKey {
   pair: KeyPair
   /** It cannot have signed a vote. */
   isUnused: boolean
+  /** The new hp.cfg must not get it, because only the directory's ledgers and program will be used. */
+  isKeptElsewhere?: boolean
   /** No closed node can know it. */
   isNew: boolean
 }
@@ -267,7 +269,7 @@ async function fetchAll(parts: Parts, options: JoinOptions) {
       ? { command: contract.binary, warnings: [] }
       : await chooseJoinedCommand(contract)
   await createContractDir(dir, {
-    keys: key.pair,
+    keys: key.isKeptElsewhere ? createKeyPair() : key.pair,
     unl: genesis.config.unl,
     binary: command,
     binargs: contract.args,
