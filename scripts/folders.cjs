@@ -218,7 +218,7 @@ const limits = {
   },
   'operator/web-console': { only: 'base/logs operator/admin-api' },
   'operator/backup': {
-    only: `${FORMATS} base/logs/command-log base/system config storage/ledger storage/state engine/replication/stopped adapters/options adapters/machine operator/admin-api`
+    only: `${FORMATS} base/logs/command-log base/system config storage/ledger storage/state engine/replication/stopped adapters/options adapters/machine network/peers/saved-peers users/integrations/store operator/admin-api`
   },
   'operator/query': { only: 'sdk operator/admin-api/query' },
   node: {

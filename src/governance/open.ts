@@ -10,6 +10,7 @@ import { Trials } from './deploy/trials.ts'
 import { Guests } from './guests.ts'
 import { Invitations } from './invitations.ts'
 import { GuestLists } from './join/guest-lists.ts'
+import { HeldGuests } from './join/held-guests.ts'
 import { serveJoining } from './join/join-services.ts'
 import { JoinedId } from './join/named-validators.ts'
 import { requestsPerLedger } from './programs/budget.ts'
@@ -29,7 +30,7 @@ export async function openMembership({ config, publicKey, ledgers, chain, signal
   const wire = new WireUpgrade(chain, publicKey, log)
   const lists = await GuestLists.open({ self: publicKey, ledgers, chain }, approvals.additions)
   const guests = new Guests({ lists, chain, isClosed: config.network.restrict, signal, log })
-  return { joinedId, approvals, wire, guests }
+  return { joinedId, approvals, wire, guests, heldGuests: await HeldGuests.open({ ledgers, chain }) }
 }
 
 export async function openGovernance(
@@ -37,7 +38,7 @@ export async function openGovernance(
   membership: Membership
 ): Promise<Governance & GovernanceLayer> {
   const { config, ledgers, chain, network, log } = context
-  const { joinedId, approvals, wire, guests } = membership
+  const { joinedId, approvals, wire, guests, heldGuests } = membership
   wire.connect(network)
   const deploy = { ...forPart(context, 'deploy'), approvals }
   const programs = await openPrograms(deploy)
@@ -58,6 +59,6 @@ export async function openGovernance(
     isAdapted: () => adapterOf(programs.installedOr(config.contract)) !== null,
     requestsPerLedger: () => requestsPerLedger(programs.installedOr(config.contract)),
     invited: () => [...invitations.candidates(), ...approvals.additions],
-    namedObservers: () => [...config.network.observers, ...guests.lists.permanent()]
+    namedObservers: () => [...config.network.observers, ...guests.lists.permanent(), ...heldGuests.own]
   }
 }

@@ -19,6 +19,7 @@ import { hardenListeners } from './patches/listeners.ts'
 import { describePeer } from './peer-rows.ts'
 import type { Knock } from './peers/knocks.ts'
 import { NO_LONGER_ADMITTED } from './peers/restriction.ts'
+import { type SavedPeers, savePeers } from './peers/saved-peers.ts'
 import type { RequestOptions } from './requests/client.ts'
 import type { HandlerOptions, RequestHandler } from './requests/server.ts'
 import type { ScoreRule } from './scores.ts'
@@ -100,6 +101,11 @@ export class Network {
   /** Guards the files of the peer store. */
   get files(): Parts['files'] {
     return this.#parts.files
+  }
+
+  /** What a backup keeps of the peer store. */
+  savePeers(): Promise<SavedPeers> {
+    return savePeers(this.#parts.store, this.#parts.members.validators())
   }
 
   /** Closes every connection and the peer store, and waits for background tasks. It is idempotent. */

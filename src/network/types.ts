@@ -220,6 +220,8 @@ export interface LocalNode {
   invitation?(): Uint8Array
   /** Whether `restrict` lets this peer in, although it is neither a validator nor in `observers`. */
   isGuest?(peer: PublicKey): boolean
+  /** Whether this connected peer gets only this node's status: no gossip, and no answer to any other request. */
+  isHeld?(peer: PublicKey): boolean
   /** Whether the peer was a validator, and has been removed. */
   wasRemoved?(peer: PublicKey): boolean
   /** Makes a stranger a guest if its claim to an invitation holds. Returns the reason of a refusal, or null. */

@@ -11,7 +11,10 @@ import { invitationOf } from '../governance/join/join-services.ts'
 import type { Membership } from '../governance/open.ts'
 import type { NetworkOptions } from '../network/index.ts'
 
-export function networkOptions({ stores, forPeers }: OpenedDisk, { wire, guests }: Membership): NetworkOptions {
+export function networkOptions(
+  { stores, forPeers }: OpenedDisk,
+  { wire, guests, heldGuests }: Membership
+): NetworkOptions {
   const { config, networkId, genesis, ledgers, chain, log } = stores
   const { maxConnections, maxConnectionsPerAddress, maxPendingConnections, ...reach } = config.network
   for (const address of [...reach.peers, ...reach.relays]) configuredHosts.add(address.split('/')[2] ?? '')
@@ -24,7 +27,8 @@ export function networkOptions({ stores, forPeers }: OpenedDisk, { wire, guests 
       validators: () => chain.agreed.unl,
       oldestWire: (peer) => wire.oldestFor(peer),
       invitation: () => invitationOf(genesis, ledgers.tip().seq),
-      isGuest: (peer) => guests.has(peer),
+      isGuest: (peer) => guests.has(peer) || heldGuests.mayConnect(peer),
+      isHeld: (peer) => reach.restrict && heldGuests.has(peer) && !guests.has(peer),
       wasRemoved: (peer) => !chain.isValidator(peer) && chain.dates.removedAt(peer) > 0,
       enter: (claim, from) => guests.enter(claim, from),
       introduce: (request, from) => guests.introduce(request, from)

@@ -10,14 +10,16 @@ import { CLOSING_ADVICE } from '../governance/programs/exposure.ts'
 import { AdminError, type GuestRow } from './admin-api/index.ts'
 import type { NodeView } from './node-view.ts'
 
-export function viewGuests({ guests, invitations, network, publicKey }: NodeView): GuestRow[] {
+export function viewGuests({ guests, heldGuests, invitations, network, publicKey }: NodeView): GuestRow[] {
   const connected = new Set(network.connected())
   const visitors = invitations.visitors().map((visitor) => ({ ...visitor, host: publicKey }))
-  return [...guests.lists.list(), ...visitors].map(({ key, host, untilMs }) => ({
+  const held = heldGuests.own.map((key) => ({ key, host: publicKey, untilMs: 0, isHeld: true as const }))
+  return [...guests.lists.list(), ...visitors, ...held].map(({ key, host, untilMs, ...rest }) => ({
     publicKey: key,
     host,
     untilMs: untilMs === 0 ? null : untilMs,
-    connected: connected.has(key)
+    connected: connected.has(key),
+    ...('isHeld' in rest && { isHeld: true as const })
   }))
 }
 
@@ -33,12 +35,16 @@ export function describeLostGuests({ config, guests }: NodeView, validator: Publ
 export async function admitGuest(node: NodeView, publicKey: PublicKey): Promise<{ publicKey: PublicKey }> {
   const fault = checkKey(publicKey)
   if (fault !== null) throw new AdminError('bad-request', `that key cannot be a node's: it ${fault}`)
-  if (!node.engine.status.isValidator)
+  if (!node.engine.status.isValidator) {
+    // Any node may list `observers` in its hp.cfg, and a restore holds them too.
+    if (node.heldGuests.own.includes(publicKey) && (await node.heldGuests.forget(publicKey))) return { publicKey }
     throw new AdminError('refused', 'this node is an observer: only validators have guests')
+  }
   if (node.chain.isValidator(publicKey)) throw new AdminError('refused', 'that node is a validator, and needs no host')
   if (!node.guests.lists.hasRoomFor(publicKey))
     throw new AdminError('refused', `this node has ${OBSERVERS_MAX} guests: \`hp-p2p peers expel\` one first`)
   await node.guests.setObserver(publicKey, true)
+  await node.heldGuests.forget(publicKey)
   node.log.info({ peer: publicKey }, `the operator has admitted node ${publicKey}`)
   return { publicKey }
 }
@@ -53,7 +59,9 @@ export async function expelGuest(node: NodeView, publicKey: PublicKey): Promise<
   // For a node that is no validator, the opposite approval only withdraws.
   if (!agreed.unl.includes(publicKey)) await node.approvals.add({ kind: 'remove-validator', key: publicKey }, agreed)
   const wasCandidate = await node.guests.setCandidates([publicKey], false)
-  const wasGuest = (await node.guests.setObserver(publicKey, false)) || wasCandidate || revoked > 0
+  // Without its hold, a node that hp.cfg lists would have access again.
+  const wasHeld = !node.config.network.observers.includes(publicKey) && (await node.heldGuests.forget(publicKey))
+  const wasGuest = (await node.guests.setObserver(publicKey, false)) || wasCandidate || wasHeld || revoked > 0
   if (wasGuest) node.log.info({ peer: publicKey }, `the operator has expelled node ${publicKey}`)
   const way = checkShutOut(node, publicKey)
   if (way !== null)

@@ -23,8 +23,8 @@ export interface IntegrationHost {
   log?: Logger
 }
 
-function rowOf({ name, publicKey, addedMs, nodes, webhook }: Integration): IntegrationRow {
-  const user = { name, publicKey, addedMs, ...(nodes && { nodes }) }
+function rowOf({ name, publicKey, addedMs, nodes, isHeld, webhook }: Integration): IntegrationRow {
+  const user = { name, publicKey, addedMs, ...(nodes && { nodes }), ...(isHeld && { isHeld }) }
   if (webhook === undefined) return user
   const { url, topics, method, headers, reply, api, maxAttempts, previous } = webhook
   const shown = { origin: new URL(url).origin, topics, method, headers: Object.keys(headers), reply }
@@ -119,7 +119,8 @@ export function operateIntegrations(store: IntegrationStore, host: IntegrationHo
       const issued = await store.renew(name, webhook, lastSeq(), { overlapMs, check })
       return { ...describe(issued, 'renewed'), token: issued.token, ...found }
     }),
-    edit: refusing(async ({ name, unshare, dropWaiting, ...edit }) => {
+    edit: refusing(async ({ name, unshare, dropWaiting, confirm, ...edit }) => {
+      if (confirm) return describe(await store.confirm(name), 'confirmed')
       if (edit.newSecret && !edit.webhook && store.get(name).webhook === undefined)
         throw new IntegrationError(`The integration ${name} has no webhook, and so no secret.`)
       const { check, found } = guardWaiting(dropWaiting)
@@ -127,7 +128,11 @@ export function operateIntegrations(store: IntegrationStore, host: IntegrationHo
       return { ...describe(edited, 'edited'), ...found }
     }),
     export: refusing(async ({ name, to }) => {
-      const [own, { nodes = [] }] = [await nodeKey(), store.get(name)]
+      const [own, { nodes = [], isHeld }] = [await nodeKey(), store.get(name)]
+      if (isHeld)
+        throw new IntegrationError(
+          `${name} comes from a backup, and may have been revoked since: confirm or renew it first.`
+        )
       if (to === own || (to === undefined && !nodes.includes(own)))
         throw new IntegrationError('Name the other node with --to KEY: `hp-p2p id` shows its public key there.')
       if (to !== undefined && !(nodes.includes(own) && nodes.includes(to)))

@@ -155,7 +155,8 @@ async function backup(
     const observers = node.network.connected().filter((peer) => !node.chain.isValidator(peer))
     const options = { ...order, keys, observers, signal, patienceMs: BACKUP_PATIENCE_MS, isProgramWhole }
     const running = { config, integrations: node.integrations.format(), absentAtStart: await absentAtStart }
-    const result = await backUp({ dir: config.dir, ledgers, state, running }, target, options)
+    const savePeers = () => node.network.savePeers()
+    const result = await backUp({ dir: config.dir, ledgers, state, running, savePeers }, target, options)
     node.log.info({ path: result.path, bytes: result.bytes, seq: result.seq }, 'a backup is written')
     return result
   })

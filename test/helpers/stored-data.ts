@@ -12,6 +12,7 @@ import { adminRequest, type VerifyResult } from '../../src/operator/admin-api/in
 import { callCli, callJson } from './call-cli.ts'
 import { onCleanup } from './cleanup.ts'
 import { makeTempDir } from './cluster.ts'
+import { confirmHolds } from './confirm-holds.ts'
 import { type RunningNetwork, startDevnet } from './release.ts'
 import { listSetAside } from './set-aside.ts'
 import { waitUntil } from './wait.ts'
@@ -63,7 +64,7 @@ export async function expectCommandsToWork(stored: string): Promise<void> {
 /** Replaces the only node of a network with a backup, including the ledgers beyond the backup's state. */
 export async function restoreLoneNode(backup: string, node: string): Promise<void> {
   await rm(node, { recursive: true })
-  await callJson(['restore', backup, node, '--replay'])
+  await confirmHolds(await callJson(['restore', backup, node, '--replay']))
   await callJson(['forget-votes', node, '--force'])
 }
 

@@ -10,6 +10,7 @@ import { hasLeftRoot } from '../../base/system/credentials.ts'
 import { acquireNodeLock } from '../../base/system/directory-lock.ts'
 import { shellWord } from '../../base/util/shell-word.ts'
 import { listPorts, loadConfig, readSetting } from '../../config/index.ts'
+import { describeHolds } from '../../operator/admin-api/hold-words.ts'
 import type { BackupResult } from '../../operator/admin-api/index.ts'
 import type { ArchiveSource, ArchiveTarget } from '../../operator/backup/archive.ts'
 import type { RestoreReport } from '../../operator/backup/index.ts'
@@ -120,7 +121,8 @@ async function writeBackup(dir: string, file: string, options: BackupOptions): P
   const { keep } = options
   const isRotated = keep !== undefined
   // The command records a backup that it passes on, because the node cannot know whether it has arrived.
-  const record = async (work: () => Promise<Backup>) => (await loadBackup()).recordBackup(dir, work)
+  const record = async (work: () => Promise<Backup>) =>
+    options.keys ? (await loadBackup()).recordBackup(dir, work) : work()
   if (file === STDIO) {
     if (isRotated) throw usageError('--keep needs a folder, and not the standard output')
     checkBinaryStdout(options.json)
@@ -160,6 +162,8 @@ async function runBackup(dir: string, file: string, flags: BackupFlags): Promise
     )
   else if (options.keep === undefined)
     printNote('Not checked: that the file reads back. `hp-p2p restore` into a spare directory shows that.')
+  if (!options.keys)
+    printNote('Without its keys, it cannot bring this node back, so `hp-p2p status` does not count it.')
   if (options.keys && options.recipients === undefined)
     printNote('The backup contains the secret key: whoever reads the file can vote as this node.')
 }
@@ -258,6 +262,11 @@ async function runRestore(
   for (const line of await adviceOf(report)) printNote(line)
   await noteAnnounced(report.dir)
   for (const line of describeUnrenewed(report.approvals, dir)) printNote(line)
+  for (const { cause, remedy } of describeHolds(dir, report.holds)) printNote(`note: ${cause}. Later, ${remedy}`)
+  if (!(await loadConfig(report.dir, { checkFiles: false })).network.restrict)
+    printNote(
+      'This node admits everybody. If the network was closed since the backup, set "restrict": true in hp.cfg before you start it.'
+    )
   await printNextStep(file, dir, report)
 }
 

@@ -48,6 +48,7 @@ interface EditOptions extends Omit<WebhookOptions, 'webhook'> {
   webhook?: string | false
   newSecret?: boolean
   unshare?: boolean
+  confirm?: boolean
 }
 
 const FILE_BYTES_MAX = 16 * 1024
@@ -183,13 +184,14 @@ function warnOfChange(dir: string, changed: EditedIntegration, { api }: { api?: 
 }
 
 async function runEdit(dir: string, name: string, options: EditOptions): Promise<void> {
-  const { webhook: url, newSecret, unshare, dropWaiting, ...rest } = options
+  const { webhook: url, newSecret, unshare, dropWaiting, confirm, ...rest } = options
   const { webhook, overlapMs } = await toRequest(name, { ...rest, ...(typeof url === 'string' && { webhook: url }) })
   if (url === false && (webhook || newSecret)) throw usageError('--no-webhook cannot be used with webhook settings')
   if (overlapMs !== undefined && !newSecret) throw usageError('--overlap needs --new-secret')
-  if (url !== false && !webhook && !newSecret && !unshare)
-    throw usageError('specify what to change, such as --webhook URL or --new-secret')
-  const flags = { newSecret, unshare, dropWaiting }
+  const isChange = url === false || webhook || newSecret || unshare
+  if (confirm && isChange) throw usageError('--confirm takes no other change: make that first')
+  if (!confirm && !isChange) throw usageError('specify what to change, such as --webhook URL or --new-secret')
+  const flags = { newSecret, unshare, dropWaiting, confirm }
   const request = { name, webhook: url === false ? null : webhook, overlapMs: overlapMs ?? DAY_MS, ...flags }
   const edited = await operate(
     dir,
@@ -198,7 +200,7 @@ async function runEdit(dir: string, name: string, options: EditOptions): Promise
   )
   if (options.json) printValue(edited)
   else printEdited(edited)
-  warnOfChange(dir, edited, options)
+  if (!confirm) warnOfChange(dir, edited, options)
   if (unshare) printNote('Remove the integration at the other node, or both will deliver its events.')
 }
 
@@ -232,9 +234,10 @@ async function runImport(dir: string, file: string, { json, dropWaiting }: EditO
   warnOfLosses(imported)
 }
 
-function printDetails({ name, nodes, sharing, delivery, attempts = [] }: IntegrationRow): void {
+function printDetails({ name, nodes, isHeld, sharing, delivery, attempts = [] }: IntegrationRow): void {
   const shared = sharing ? describeSharing(sharing) : nodes && `is shared by the nodes ${nodes.join(' and ')}`
   const lines = [
+    ...(isHeld ? [`The integration ${name} is off since a restore: \`integration edit --confirm\` ends that`] : []),
     ...(shared ? [`The integration ${name} ${shared}`] : []),
     ...(delivery ? [`The webhook of ${name} ${describeDelivery(delivery)}`] : []),
     ...attempts
@@ -336,6 +339,7 @@ export function addIntegrationCommands(program: Command): void {
     .option('--no-webhook', 'remove the webhook')
     .option('--new-secret', "replace the webhook's secret")
     .option('--overlap <time>', 'how long to keep signing with the old secret too (default: 24h)', readOverlap)
+    .option('--confirm', 'after a restore: let the token and the webhook of the backup work again')
     .option('--unshare', 'stop sharing the integration with another node')
     .option('--drop-waiting', 'make the change even if it drops waiting events')
     .option('--json', 'print JSON')

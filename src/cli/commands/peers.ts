@@ -111,7 +111,10 @@ async function runGuests(dir: string, options: JsonOption): Promise<void> {
       { title: 'guest', value: ({ publicKey }) => withName(publicKey, names), wraps: true },
       { title: 'host', value: ({ host }) => names[host] ?? shortKey(host) },
       { title: 'connected', value: ({ connected }) => formatYesNo(connected) },
-      { title: 'until', value: ({ untilMs }) => (untilMs === null ? '-' : formatTime(untilMs)) }
+      {
+        title: 'until',
+        value: ({ untilMs, isHeld }) => (isHeld ? 'held' : untilMs === null ? '-' : formatTime(untilMs))
+      }
     ])
   )
 }

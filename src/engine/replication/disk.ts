@@ -10,6 +10,7 @@
 import type { Logger } from 'pino'
 import { networkIdOf } from '../../base/codec/index.ts'
 import type { Genesis } from '../../base/model/index.ts'
+import { RESTORED_MS_META } from '../../base/model/webhook.ts'
 import { clearSetgid } from '../../base/system/setgid.ts'
 import { NodeError } from '../../base/util/node-error.ts'
 import { SetAside } from '../../base/util/set-aside.ts'
@@ -75,7 +76,11 @@ export async function openDisk(config: NodeConfig, log: Logger, lifecycle: Lifec
   const file = await openJournalFile(paths.journal)
   const { journal, records } = await Journal.open(file, networkId, config.keys.publicKey, aside)
   lifecycle.onStop('journal', () => journal.close())
-  const abstentionReasons = abstentionAfterLoss(await noteJournal(ledgers, journal, isFirstStart))
+  const loss = await noteJournal(ledgers, journal, isFirstStart)
+  const abstentionReasons = abstentionAfterLoss(loss)
+  // A store that was lost has taken the webhooks' progress with it, so their earlier calls are held as after a restore.
+  if (loss !== null && ledgers.tip().seq === 0 && (await ledgers.getMeta(RESTORED_MS_META)) === null)
+    await ledgers.putMeta(RESTORED_MS_META, Buffer.from('0'))
   // The genesis is stored last. A node that is killed earlier starts as a new node, and does not conclude that it lost
   // its journal.
   if (isFirstStart) await ledgers.putGenesis(genesis)

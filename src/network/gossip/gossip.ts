@@ -197,7 +197,8 @@ export class Gossip implements Startable {
       protocols: this.#pubsub.protocols,
       topics: this.#topics,
       maxBytes: this.#parts.limits.maxGossipBacklogBytes,
-      onSend: (bytes) => this.#parts.peers.count(publicKey, 'out', bytes)
+      onSend: (bytes) => this.#parts.peers.count(publicKey, 'out', bytes),
+      isMuted: () => this.#parts.options.node.isHeld?.(publicKey) === true
     })
     this.#peers.set(publicKey, { peer, outbox, inbound: [] })
     this.#keys.set(primary.connection.remotePeer.toString(), publicKey)

@@ -19,6 +19,8 @@ export interface OutboxOptions {
   /** With more unsent bytes than this, the stream is reset. */
   maxBytes: number
   onSend(bytes: number): void
+  /** True while the peer must get no frame. */
+  isMuted?(): boolean
 }
 
 /** One peer's outbound gossip stream, and the frames that wait for it. */
@@ -65,9 +67,9 @@ export class PeerOutbox {
     }
   }
 
-  /** Returns false if no stream is open. The frame is then dropped. */
+  /** Returns false if no stream is open, or the peer is muted. The frame is then dropped. */
   send(frame: Chunk): boolean {
-    if (this.#open === null) return false
+    if (this.#open === null || this.#options.isMuted?.()) return false
     this.#options.onSend(frame.byteLength)
     if (this.unsentBytes === 0) this.#write(frame)
     else this.#queue.push(frame)

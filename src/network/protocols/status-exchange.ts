@@ -145,7 +145,7 @@ export class StatusExchange {
 
   async start(): Promise<void> {
     const { server } = this.#parts
-    await server.handle(STATUS, 1, { maxRequestBytes: MAX_STATUS_BYTES }, async (body, from) => {
+    await server.handle(STATUS, 1, { maxRequestBytes: MAX_STATUS_BYTES, isForHeld: true }, async (body, from) => {
       this.#takeStatus(from, body, 'bad-request')
       return encodeStatus(this.#statusFor(from), Date.now())
     })

@@ -43,6 +43,8 @@ export interface HandlerOptions {
    * wait.
    */
   parallel?: { perPeer: number; observers: number }
+  /** Also answers a peer that is held: see `LocalNode.isHeld`. */
+  isForHeld?: boolean
 }
 
 interface Registration extends Required<Omit<HandlerOptions, 'rateLimit'>> {
@@ -65,6 +67,7 @@ const STREAM_MS = 1
 const WAKE_MS = 0.5
 /** A closing connection is closed within this time after its streams. */
 const CLOSING_MS = 200
+const HELD = 'this node was restored, and serves you again once a validator has run `hp-p2p peers admit` for you'
 
 export class RequestServer {
   readonly #parts: RequestParts
@@ -94,6 +97,7 @@ export class RequestServer {
       maxRequestBytes: options.maxRequestBytes ?? limits.maxRequestBytes,
       maxResponseBytes: options.maxResponseBytes ?? limits.maxResponseBytes,
       handlerTimeoutMs: options.handlerTimeoutMs ?? limits.handlerTimeoutMs,
+      isForHeld: options.isForHeld ?? false,
       parallel,
       rates: new PeerRates(rateLimit, limits.maxKnownPeers),
       perPeer: new KeyedSemaphore(parallel.perPeer),
@@ -138,6 +142,7 @@ export class RequestServer {
       if (this.#active.of(peer) > limits.maxParallelRequestsPerPeer) {
         throw new RequestError('rate-limited', 'too many requests at one time; wait and ask again')
       }
+      if (!registration.isForHeld && this.#parts.options.node.isHeld?.(peer)) throw new RequestError('refused', HELD)
       this.#parts.time.answerTime(peer)?.spend(STREAM_MS)
       await this.#awaitTime(peer, ended.signal)
       const request = await this.#readRequest(registration, { connection, reader }, peer, ended.signal)

@@ -22,6 +22,8 @@ export interface IntegrationRow {
   }
   /** The two nodes that share it. */
   nodes?: readonly PublicKey[]
+  /** A restore has switched it off until the operator confirms it. */
+  isHeld?: true
   /** Only the list of a running node has these three. */
   sharing?: SharingStatus | undefined
   delivery?: WebhookStatus | undefined
@@ -67,6 +69,8 @@ export interface EditRequest extends Omit<IntegrationRequest, 'webhook'> {
   webhook?: IntegrationRequest['webhook'] | null
   newSecret?: boolean | undefined
   unshare?: boolean | undefined
+  /** Ends the hold of a restore, and changes nothing else. */
+  confirm?: boolean | undefined
 }
 
 export interface ShareRequest {

@@ -92,10 +92,11 @@ export interface BackupResult {
   ledgers?: SavedLedgers | undefined
   /** The program in force is missing or damaged, so no older backup gives way to this one. */
   lacksProgram?: boolean | undefined
+  lacksKeys?: boolean | undefined
   /** A hash of the names and sizes of the original program's files, and their total size. */
   originalProgram?: { digest: string; bytes: number } | undefined
-  /** Short hashes of its recipients, and of the names of its private files and its integrations' public keys. */
-  secrets?: { for: string[]; has: string[] } | undefined
+  /** Short hashes of its recipients, and of its private files and integrations: see backup/secrets.ts. */
+  secrets?: { for: string[]; has: string[]; sum?: string[] } | undefined
   /** What was left out, in words. */
   notes: string[]
   /** How many backups are kept, if the disk has room for fewer than `keep`. */
@@ -115,6 +116,8 @@ export interface BackupStatus {
     | null
   /** The last attempt, if it failed. */
   failure: { atMs: number; reason: string } | null
+  /** The console has made backups, which do not count. */
+  hasConsoleBackups?: true
   /** The copies of `backup --copy-to`. It is absent if none was ever tried. */
   copy?: {
     /** Where the last attempt went, without any credentials. */

@@ -90,6 +90,7 @@ const EDIT: Schema<EditRequest> = v.strictObject({
   ...RENEWAL,
   webhook: v.nullish(WEBHOOK),
   newSecret: flag,
+  confirm: flag,
   unshare: flag
 })
 const CONNECT = v.strictObject({ address })

@@ -39,6 +39,8 @@ export interface GuestRow {
   /** When the invitation of a future validator expires. Null for an observer. */
   untilMs: number | null
   connected: boolean
+  /** It was a guest when the restored backup was made, and gets nothing until the operator admits it again. */
+  isHeld?: true
 }
 
 /** Deploys and invitations. Each operation throws `AdminError` 'refused' with the reason. */

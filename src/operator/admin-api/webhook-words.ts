@@ -45,6 +45,8 @@ export function adviseOnWebhook(
 ): string | null {
   const which = `${shellWord(dir)} ${name}`
   const resume = `hp-p2p integration resume ${which}`
+  if (state === 'failing' && lastError?.code === 'restored')
+    return `ask the service whether it has got this call. If so, run \`hp-p2p integration skip ${which} ${event}\`, and ask about the next. \`${resume}\` makes all calls that are left`
   if (state === 'failing')
     return `remove the cause, and \`${resume}\` tries again at once; \`hp-p2p integration skip ${which} ${event}\` skips this event`
   if (state === 'ok') return null

@@ -39,7 +39,7 @@ export async function backUp(parts: BackupParts, path: ArchiveTarget, order: Bac
     })
     return { ...made, notes: [...ofDisk, ...made.notes] }
   }
-  // The console's backups are lost with the node's directory, so they must not silence the alerts on the real ones.
-  if (resolve(path) === resolve(contractPaths(dir).backups)) return await run()
+  // Only a backup that can bring the node back may silence the alerts. The console's are lost with the node's directory.
+  if (order.keys === false || resolve(path) === resolve(contractPaths(dir).backups)) return await run()
   return await recordBackup(dir, run, signal)
 }

@@ -35,6 +35,9 @@ const OVERDUE_MS = 3_600_000
 /** Cold storage may hold thousands of backups, and refuses each slowly. */
 const FAILED_READS_MAX = 3
 
+/** Only a backup that can bring the node back is recorded, and so are only its copies. */
+const counts = ({ lacksKeys, lacksProgram }: BackupResult): boolean => !lacksKeys && !lacksProgram
+
 export interface CopyOrder {
   folder: string
   keep: number
@@ -85,7 +88,7 @@ export async function withNewBackup(
   const rotation = { folder: resolve(folder), nodeDir: dir, keep, publicKey, findLedger, only }
   const ifBusy = `${made.path} is written, but another backup is still being copied, so the next run will copy this one`
   const copy = () => untilSignal((signal) => send({ ...rotation, signal }, made))
-  return await withCopyLock(dir, () => whileBackingUp(dir, write, copy), ifBusy)
+  return await withCopyLock(dir, () => (counts(made) ? whileBackingUp(dir, write, copy) : copy()), ifBusy)
 }
 
 /** Neither systemd's timer nor a container's loop starts a backup while the last one runs, and a slow copy may take days. */
@@ -114,15 +117,16 @@ export async function recordCopy<T>(
   const before = readCopyRecord(dir)
   const { verified = [], labels } = before?.destination === destination ? before : {}
   const record: CopyRecord = { destination, last: before?.last ?? null, failure: null, verified, labels }
+  const save = async (next: CopyRecord) => (counts(made) ? await saveCopyRecord(dir, next) : undefined)
   const result = await copy(record).catch(async (error: unknown) => {
-    await saveCopyRecord(dir, { ...record, failure: { atMs: Date.now(), reason: messageOf(error) } }).catch(() => {})
+    await save({ ...record, failure: { atMs: Date.now(), reason: messageOf(error) } }).catch(() => {})
     throw new ArchiveError(
       'not-copied',
       `${made.path} is written, but the copy to ${destination} has failed, so the next run will retry it: ${messageOf(error)}`,
       { cause: error }
     )
   })
-  await saveCopyRecord(dir, record).catch((error: unknown) => {
+  await save(record).catch((error: unknown) => {
     made.notes.push(`\`hp-p2p status\` will not show this copy: ${messageOf(error)}`)
   })
   return result
@@ -186,7 +190,7 @@ class Copying {
       else if (local === undefined || (await this.#bring(local, there.get(name)))) newest.push(name)
       if (name === this.#newest) this.record.last = { atMs: Date.now(), seq: made.seq, bytes: made.bytes, path: copy }
     }
-    const holdsKey = (name: string) => readEncryptedName(name)?.holdsKeys === true
+    const hasKey = (name: string) => readEncryptedName(name)?.holdsKeys === true
     const inDoubt = new Set<string>()
     const isGood = askOnce(async (name) => {
       const local = here.get(name)
@@ -194,8 +198,8 @@ class Copying {
       if (!(await (isSettled ? this.#verify(name) : this.#bring(local, there.get(name))))) inDoubt.add(name)
       return !inDoubt.has(name)
     })
-    const successor = { ...made, name: this.#newest, holdsKeys: holdsKey(this.#newest) }
-    const place = { findLedger: rotation.findLedger, holdsKey, readLabel: labelOf, isGood }
+    const successor = { ...made, name: this.#newest, holdsKeys: hasKey(this.#newest) }
+    const place = { findLedger: rotation.findLedger, holdsKey: hasKey, readLabel: labelOf, isGood }
     const spared = await findSpared(successor, newest.slice(1), outdated, place)
     made.notes.push(...describeSpared(spared, (name) => `${name} in ${destination.name}`))
     return outdated.filter((name) => there.has(name) && !spared.has(name) && !inDoubt.has(name)).reverse()

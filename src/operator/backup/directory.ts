@@ -6,10 +6,12 @@
 import { type FileHandle, open, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { addAbortSignal, Readable } from 'node:stream'
+import { commandLog } from '../../base/logs/command-log.ts'
 import { hasLedgers } from '../../base/system/directory-owner.ts'
 import { withOpen } from '../../base/util/files.ts'
 import { contractPaths, loadConfig } from '../../config/index.ts'
 import { withStateStore, withStoppedLedgers } from '../../engine/replication/stopped.ts'
+import { saveStoppedPeers } from '../../network/peers/saved-peers.ts'
 import type { LedgerStore } from '../../storage/ledger/index.ts'
 import type { BackupResult } from '../admin-api/index.ts'
 import type { ExportView } from '../admin-api/operations.ts'
@@ -109,7 +111,9 @@ export async function backupDirectory(
       // that ledger again, perhaps with another result.
       const agreed = (await ledgers.header(ledgers.tip().seq))?.result.stateRoot
       if (agreed !== undefined && agreed === state.preservedRoot) await state.recover(agreed)
-      return await backUp({ dir, ledgers, state }, target, options)
+      const validators = (await ledgers.configAt(ledgers.tip().seq + 1))?.unl ?? []
+      const savePeers = () => saveStoppedPeers(contractPaths(dir).hist, validators, commandLog())
+      return await backUp({ dir, ledgers, state, savePeers }, target, options)
     })
   )
 }

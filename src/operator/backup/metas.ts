@@ -5,8 +5,10 @@ import { WEBHOOKS_META } from '../../base/model/webhook.ts'
 
 /** A restore only lists these. The operator may have withdrawn any of them since the backup. */
 export const APPROVALS_META = 'wishes'
-const OWN = [APPROVALS_META, 'guests', 'guests-pruned', 'inviter', WEBHOOKS_META]
-const OF_VALIDATOR = /^guests\.[0-9a-f]{1,64}$/
+/** A restore holds these, and the guests of the other validators. */
+export const GUESTS_META = 'guests'
+const OWN = [APPROVALS_META, GUESTS_META, 'guests-pruned', 'inviter', WEBHOOKS_META]
+export const OF_VALIDATOR = /^guests\.[0-9a-f]{1,64}$/
 
 /** More than a node lets connect. */
 export const OBSERVERS_MAX = 512

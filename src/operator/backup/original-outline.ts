@@ -2,6 +2,8 @@
  * The original program has no agreed hash, so nothing shows that its bin/ has lost a file. A backup therefore records the
  * outline of that folder, by which retention.ts keeps a backup from before a change.
  */
+import { createHash } from 'node:crypto'
+import { createReadStream } from 'node:fs'
 import { lstat, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { blake3Hex } from '../../base/crypto/index.ts'
@@ -20,10 +22,20 @@ async function listFiles(root: string, folder: string, found: [path: string, byt
   return found
 }
 
-/**
- * Hashes only names and sizes, so that a backup need not read a large program twice. Links do not count, because a
- * restore leaves some out.
- */
+/** Hashes the files' contents. Those that cannot be read are left to the backup, which reports them. */
+export async function hashOriginal(dir: string): Promise<Buffer> {
+  const [root, hash] = [await findOriginalRoot(dir), createHash('sha256')]
+  for (const path of (await listFiles(root, 'bin')).map(([path]) => path).sort()) {
+    try {
+      for await (const piece of createReadStream(join(root, path))) hash.update(piece)
+    } catch {
+      hash.update(path)
+    }
+  }
+  return hash.digest()
+}
+
+/** Hashes only names and sizes, as every release does. Links do not count, because a restore leaves some out. */
 export async function outlineOriginal(dir: string): Promise<{ digest: string; bytes: number }> {
   const files = await listFiles(await findOriginalRoot(dir), 'bin').catch((error: unknown) => {
     throw toArchiveError(error, 'bin/ cannot be read')

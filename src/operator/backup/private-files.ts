@@ -125,6 +125,20 @@ export class PrivateFiles {
     return [...this.#given.keys(), ...this.#files.filter(({ bytes }) => bytes > 0).map(({ path }) => path)]
   }
 
+  /** Reads a listed file. Returns undefined for a large one, or one that cannot be read, which `write` reports. */
+  async readSmall(path: string): Promise<{ content: Buffer; mtimeMs: number } | undefined> {
+    const file = await this.#open(path).catch(() => undefined)
+    try {
+      const found = await file?.stat()
+      if (file === undefined || found === undefined || found.size > PIECE_BYTES_MAX) return undefined
+      return { content: await readRange(file, 0, found.size), mtimeMs: found.mtimeMs }
+    } catch {
+      return undefined
+    } finally {
+      await file?.close()
+    }
+  }
+
   /** The content from `replace`, if any. */
   givenAt(path: string): Buffer | undefined {
     return this.#given.get(path)

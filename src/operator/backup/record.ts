@@ -2,7 +2,7 @@
  * Remembers a node's last backup and its last copy elsewhere, for `status`, `doctor` and the metrics. These are files,
  * because commands write them too.
  */
-import { readFileSync, statSync } from 'node:fs'
+import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { basename } from 'node:path'
 import * as v from 'valibot'
@@ -97,7 +97,10 @@ export function readBackupStatus(dir: string): BackupStatus {
   // hp-p2p's own record of a failure has the better reason.
   const failuresMs = [failure, copy?.failure].map((each) => (each ? each.atMs + SAME_FAILURE_MS : 0))
   const knownMs = Math.max(last?.atMs ?? 0, ...failuresMs)
-  const status = { last, failure: ofUnit !== null && ofUnit.atMs > knownMs ? ofUnit : failure }
+  const ofConsole = orElse(() => readdirSync(contractPaths(dir).backups), []).length > 0 && {
+    hasConsoleBackups: true as const
+  }
+  const status = { last, failure: ofUnit !== null && ofUnit.atMs > knownMs ? ofUnit : failure, ...ofConsole }
   return copy === null
     ? status
     : { ...status, copy: { destination: copy.destination, last: copy.last, failure: copy.failure } }
@@ -116,6 +119,11 @@ export async function recordBackup(
     if (!isHarmless) await save({ ...readRecord(dir), failure }).catch(() => {})
     throw error
   })
+  if (result.lacksProgram) {
+    const failure = { atMs: Date.now(), reason: `${result.path} may lack the program, and so does not count` }
+    await save({ ...readRecord(dir), failure }).catch(() => {})
+    return result
+  }
   const { seq, bytes, path, roomFor, diskRatio, privateEntries } = result
   await save({ last: { atMs: Date.now(), seq, bytes, path, roomFor, diskRatio, privateEntries }, failure: null }).catch(
     (error: unknown) => {

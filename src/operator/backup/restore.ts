@@ -13,9 +13,10 @@ import * as v from 'valibot'
 import { CodecError, decodeApprovals, hasWork, networkIdOf } from '../../base/codec/index.ts'
 import * as pb from '../../base/codec/pb/consensus.ts'
 import type { ConfigApproval, Hash, LedgerHeader, PublicKey } from '../../base/model/index.ts'
+import { isNodeName } from '../../base/model/node-name.ts'
 import { RESTORED_MS_META } from '../../base/model/webhook.ts'
 import { inDraftFolder } from '../../base/system/drafts.ts'
-import { syncDir, syncFolder, syncUpwards } from '../../base/util/durable-file.ts'
+import { replaceFile, syncDir, syncFolder, syncUpwards } from '../../base/util/durable-file.ts'
 import { makeDirs, removeAll, statOrNull } from '../../base/util/files.ts'
 import { errorCodeOf } from '../../base/util/thrown.ts'
 import {
@@ -29,13 +30,16 @@ import {
   settleRestoredKey
 } from '../../config/index.ts'
 import { withLedgerStore, withStateStore } from '../../engine/replication/stopped.ts'
+import { restorePeers, SAVED_PEERS } from '../../network/peers/saved-peers.ts'
 import {
   fullNetworkIdOf,
+  HELD_MAX,
   type LedgerStore,
   PENDING,
   RECENT_LEDGERS,
   RESTORED_META,
   verifyChain,
+  writeHeld,
   writeStored
 } from '../../storage/ledger/index.ts'
 import { StateError } from '../../storage/state/index.ts'
@@ -43,9 +47,10 @@ import { describeAwaited } from '../admin-api/history-words.ts'
 import { ArchiveReader, type ArchiveSource } from './archive.ts'
 import { BACKUP_FRAMES, EntryWriter, JSON_BYTES_MAX, PIECE_BYTES_MAX, readEntry, readJson } from './entries.ts'
 import { ArchiveError, toArchiveError } from './errors.ts'
+import { type Holds, holdIntegrations, readGuestKeys } from './holds.ts'
 import { importFrames } from './ledger-file.ts'
 import { FrameQueue, LedgerFrames, type LedgerProgress, ledgerFrameBytes } from './ledger-frames.ts'
-import { APPROVALS_META, isSavedMeta, OBSERVERS_MAX } from './metas.ts'
+import { APPROVALS_META, GUESTS_META, isSavedMeta, OBSERVERS_MAX, OF_VALIDATOR } from './metas.ts'
 import { type ProgramCheck, requireProgram } from './needed-programs.ts'
 import { restorePrivateFiles } from './private-files.ts'
 import { requireRefetchable, skipLedgers } from './skip-ledgers.ts'
@@ -96,6 +101,8 @@ export interface RestoreReport {
   tip: number
   /** What the operator had approved when the backup was made. The restored node approves none of it. */
   approvals: ConfigApproval[]
+  /** Who had access when the backup was made, and gets none until the operator confirms it. */
+  holds: Holds
   /** Warnings, for example about missing files that hp.cfg names. */
   notes: string[]
 }
@@ -284,7 +291,16 @@ class Restore {
           `missing here: ${describeAwaited(first)}. Keep the backup that has them: if no peer does, give it to \`hp-p2p ledger import\``
         )
       else if (skippedFrom) notes.push(`the ledgers before ${first} are left out: \`history\` no longer covers them`)
-      const approvals = await this.#restoreMetas(store, notes)
+      const { approvals, guests, ofOthers } = await this.#restoreMetas(store, notes)
+      const { observers: listed, restrict } = config.network
+      // A node with a new key was nobody's host.
+      const hosted = isNewKey ? [] : [...guests, ...(manifest.heldGuests ?? [])]
+      const own = [...new Set([...(restrict ? listed : []), ...hosted])]
+      await writeHeld(store, { own, others: [...manifest.observers, ...ofOthers], sinceMs: Date.now() })
+      const holds = { guests: own, integrations: await holdIntegrations(this.#dir, notes) }
+      const paths = contractPaths(this.#dir)
+      await restorePeers(paths.hist, manifest.peers ?? {})
+      if (!isNewKey && manifest.defaultName) await replaceFile(paths.defaultName, manifest.defaultName, { mode: 0o644 })
       if (skippedFrom) await requireRefetchable(store, history)
       await writeStored(store, RESTORED_META, manifest.observers)
       await writeStored(store, RESTORED_MS_META, 0)
@@ -304,7 +320,7 @@ class Restore {
         ...(manifest.observers.length > 0 && { hasObservers: true as const })
       }
       const fullNetworkId = (await fullNetworkIdOf(store)) ?? networkId
-      return { publicKey, ...role, networkId, fullNetworkId, ...place, approvals, notes }
+      return { publicKey, ...role, networkId, fullNetworkId, ...place, approvals, holds, notes }
     })
   }
 
@@ -317,6 +333,14 @@ class Restore {
     }
     if (!Array.isArray(observers) || observers.length > OBSERVERS_MAX || !observers.every(isHash))
       throw this.#archive.damaged('its list of observers is invalid')
+    const { peers = {}, heldGuests = [], defaultName } = fields
+    if (
+      !v.is(SAVED_PEERS, peers) ||
+      !Array.isArray(heldGuests) ||
+      heldGuests.length > HELD_MAX ||
+      !heldGuests.every(isHash)
+    )
+      throw this.#archive.damaged('its list of peers is invalid')
     const holds = { keys: fields.keys === true, privateFiles: fields.privateFiles === true }
     const lacks = fields.lacksProgram === true && { lacksProgram: true as const }
     const awaited = v.is(PENDING, fields.awaited) && { awaited: fields.awaited }
@@ -330,6 +354,9 @@ class Restore {
       ...holds,
       ...lacks,
       observers,
+      peers,
+      heldGuests,
+      defaultName: typeof defaultName === 'string' && isNodeName(defaultName) ? defaultName : undefined,
       ...awaited
     }
   }
@@ -418,9 +445,11 @@ class Restore {
     })
   }
 
-  /** Returns the approvals, which it does not store. */
-  async #restoreMetas(store: LedgerStore, notes: string[]): Promise<ConfigApproval[]> {
+  /** Returns the approvals and the guests, which it does not store. */
+  async #restoreMetas(store: LedgerStore, notes: string[]) {
     let approvals: ConfigApproval[] = []
+    let guests: PublicKey[] = []
+    const ofOthers = new Set<PublicKey>()
     for await (const payload of this.#frames.takeAll(BACKUP_FRAMES.meta)) {
       const { name, value } = readJson(this.#archive, payload)
       if (typeof name !== 'string' || !isSavedMeta(name) || typeof value !== 'string') {
@@ -429,10 +458,12 @@ class Restore {
       const bytes = Buffer.from(value, 'base64')
       if (bytes.length > 64 * 1024) throw this.#archive.damaged('it holds a value that is too large')
       if (name === APPROVALS_META) approvals = readApprovals(bytes, notes)
-      else await store.putMeta(name, bytes)
+      else if (name === GUESTS_META) guests = readGuestKeys(bytes)
+      else if (!OF_VALIDATOR.test(name)) await store.putMeta(name, bytes)
+      else if (ofOthers.size < HELD_MAX) for (const key of readGuestKeys(bytes)) ofOthers.add(key)
     }
     const left = await this.#frames.peek()
     if (left !== null) throw this.#archive.damaged(`a part of type ${left.type} is out of order`)
-    return approvals
+    return { approvals, guests, ofOthers }
   }
 }

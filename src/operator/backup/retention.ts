@@ -3,7 +3,8 @@
  *
  * A newer backup need not hold more. After a quick restore or a join, it lacks old ledgers. After the restore of an old
  * backup, or in a new directory, it lacks recent ones. To spare every backup that has any of them would fill the disk.
- * So besides the newest backups, the one that has most of what they lack is spared, and so is the last with the key.
+ * So besides the newest backups, the one that has most of what they lack is spared, and a backup without the key
+ * displaces none that has it.
  * One is not enough while the node awaits old ledgers: after two quick restores, two backups each hold a part of them.
  *
  * Ledgers that the node has pruned on purpose are not lacking. Ledgers are compared by the backups' labels, and
@@ -22,6 +23,8 @@ export type Contents = Pick<BackupResult, 'ledgers' | 'awaitedBefore' | 'lacksPr
 export interface Successor extends Contents {
   name: string
   holdsKeys: boolean
+  /** It is not written yet. */
+  mayFail?: boolean
 }
 
 export interface Place {
@@ -41,6 +44,8 @@ const OTHER_PROGRAM =
   'files of the original program have changed or vanished since: if that is intended, delete it by hand'
 const LOST_SECRET =
   "it has a private file or an integration's key that the newer backups lack, or another recipient: if that is intended, delete it by hand"
+const OTHER_CONTENT =
+  'a private file or the original program has other contents since: if that is intended, delete it by hand'
 /** A contract may keep renaming its private files, which must not fill the disk with backups. */
 const FOR_SECRETS_MAX = 4
 
@@ -71,11 +76,13 @@ export async function findSpared(
   const ranges = new Map([[made.name, made.ledgers ? parseLabel(formatLabel(made.ledgers.ranges)) : null]])
   const ofOtherProgram: { name: string; bytes: number }[] = []
   const secrets = new Map<string, string[]>()
+  const sums = new Map<string, Map<string, string>>()
   for (const name of all) {
     const label = await place.readLabel(name)
     // An unencrypted backup opens for all former recipients.
     const recipients = made.secrets?.for.length ? parseHashes('for', label ?? '') : []
     secrets.set(name, [...recipients, ...parseHashes('has', label ?? '')])
+    sums.set(name, pairUp(parseHashes('sum', label ?? '')))
     const outline = parsePair('bin', label ?? '')
     if (outline && made.originalProgram && outline.digest !== made.originalProgram.digest)
       ofOtherProgram.push({ name, bytes: outline.count })
@@ -85,6 +92,9 @@ export async function findSpared(
     else ranges.set(name, parseLabel(label))
   }
   if (!made.holdsKeys) {
+    for (const name of outdated)
+      if (await place.holdsKey(name)) spare(name, "it has the node's key, which the new one lacks")
+  } else if (made.mayFail) {
     const withKey = await findFirst(all, async (name) => (await place.holdsKey(name)) && place.isGood(name))
     spare(withKey, "it is the newest backup with the node's key")
   }
@@ -96,9 +106,14 @@ export async function findSpared(
     for (const ranked of [ofOtherProgram, ofOtherProgram.toSorted((a, b) => b.bytes - a.bytes)])
       spare(await pick(ranked.map(({ name }) => name)), OTHER_PROGRAM)
   // A node of release 0.12 lists none.
-  if (made.secrets !== undefined)
-    for (const name of await findLastHolders([...made.secrets.for, ...made.secrets.has], secrets, outdated, pick))
+  if (made.secrets !== undefined) {
+    const contents = pairUp(made.secrets.sum ?? [])
+    const present = [...made.secrets.for, ...made.secrets.has, ...contents.values()]
+    for (const name of await findLastHolders(present, secrets, outdated, pick))
       if (!spared.has(name)) spare(name, LOST_SECRET)
+    for (const name of await findBeforeChanges(contents, sums, outdated, pick))
+      if (!spared.has(name)) spare(name, OTHER_CONTENT)
+  }
   const kept = [made.name]
   const extraOf = (name: string) => findExtra(made, ranges, kept, name)
   const adds = (name: string) => extraOf(name).answers.length > 0
@@ -150,6 +165,31 @@ async function findLastHolders(
     if (outdated.includes(holder)) holders.push(holder)
   }
   return holders
+}
+
+const pairUp = (hashes: string[]): Map<string, string> =>
+  new Map(hashes.flatMap((hash, at) => (at % 2 === 0 ? [[hash, hashes[at + 1] ?? '']] : [])))
+
+/**
+ * Returns the last good backup from before the latest change of each file. For a file that changes every day, that is
+ * among the newest anyway.
+ *
+ * @param sums the contents by file in each older backup, beginning with the newest backup
+ */
+async function findBeforeChanges(
+  contents: Map<string, string>,
+  sums: Map<string, Map<string, string>>,
+  outdated: string[],
+  pick: (ranked: string[]) => Promise<string | undefined>
+): Promise<string[]> {
+  const holders = new Set<string>()
+  for (const [file, content] of contents) {
+    const differing = [...sums].flatMap(([name, files]) => ((files.get(file) ?? content) === content ? [] : [name]))
+    if (!differing.some((name) => outdated.includes(name)) || holders.size === FOR_SECRETS_MAX) continue
+    const holder = (await pick(differing)) as string
+    if (outdated.includes(holder)) holders.add(holder)
+  }
+  return [...holders]
 }
 
 export const describeSpared = (spared: Map<string, string>, show: (name: string) => string): string[] =>

@@ -102,11 +102,10 @@ async function addBackup(
   let wasShort = false
   const result = await write().catch(async (error: unknown) => {
     if (!(error instanceof ReserveError) || contents === undefined) throw error
-    // The second attempt may fail too, so a backup with the key must stay whatever this one holds.
     await makeRoom(
       rotation,
       before,
-      { ...contents, name: free + markOf(contents.awaitedBefore), holdsKeys: false },
+      { ...contents, name: free + markOf(contents.awaitedBefore), holdsKeys: backup.holdsKeys, mayFail: true },
       error
     )
     wasShort = true

@@ -15,9 +15,11 @@ import type { Hash, LedgerHeader, PublicKey } from '../../base/model/index.ts'
 import { WEBHOOKS_META } from '../../base/model/webhook.ts'
 import { listIfThere, readPieces, withOpen } from '../../base/util/files.ts'
 import { VERSION } from '../../base/util/package.ts'
-import { errorCodeOf } from '../../base/util/thrown.ts'
+import { errorCodeOf, messageOf } from '../../base/util/thrown.ts'
 import { contractPaths, findOriginalRoot, type NodeConfig } from '../../config/index.ts'
-import type { KeptRange, Pending, SharedLedgers } from '../../storage/ledger/index.ts'
+import { readDefaultName } from '../../config/names.ts'
+import type { SavedPeers } from '../../network/peers/saved-peers.ts'
+import { type KeptRange, type Pending, readHeld, type SharedLedgers } from '../../storage/ledger/index.ts'
 import { checkLinkTarget, type PinnedState, type SharedState, StateError } from '../../storage/state/index.ts'
 import { describeAwaited } from '../admin-api/history-words.ts'
 import type { BackupRequest, BackupResult } from '../admin-api/index.ts'
@@ -50,6 +52,7 @@ export interface BackupParts {
   dir: string
   ledgers: SharedLedgers
   state: SharedState
+  savePeers?(): Promise<SavedPeers>
   /** What a running node has in memory. Its files may have lost that. */
   running?: { config: NodeConfig; integrations: string | null; absentAtStart: string[] }
 }
@@ -87,11 +90,17 @@ export interface Manifest {
   observers: PublicKey[]
   /** Present if the node was still to fetch older ledgers. The restored node goes on with that. */
   awaited?: Pending
+  /** Backups of release 0.13 lack these three. */
+  peers?: SavedPeers | undefined
+  /** The name that the node announces unless hp.cfg gives one. */
+  defaultName?: string | undefined
+  /** The guests that an earlier restore still held. */
+  heldGuests?: PublicKey[] | undefined
 }
 
 /**
- * Writes hp.cfg, the contract's programs, the last agreed state, the private files, the ledgers, the approvals and the
- * guests into a stream, or into one new file that only its owner can read.
+ * Writes hp.cfg, the contract's programs, the last agreed state, the private files, the ledgers, the approvals, the
+ * guests and the known peers into a stream, or into one new file that only its owner can read.
  *
  * @throws ArchiveError 'exists', 'io', 'missing'
  */
@@ -143,7 +152,7 @@ async function awaitCommit({ ledgers, state }: BackupParts, seq: number, options
 
 /** @param closed the last ledger when the backup was asked for */
 async function writePinned(
-  { dir, ledgers, state, running }: BackupParts,
+  { dir, ledgers, state, running, savePeers }: BackupParts,
   target: ArchiveTarget,
   options: BackupOptions,
   pinned: PinnedState,
@@ -179,13 +188,20 @@ async function writePinned(
   const privateFiles = await PrivateFiles.list(config, options.signal)
   if (running?.integrations) privateFiles.replace(INTEGRATIONS, Buffer.from(running.integrations))
   const { recipients = [] } = options
-  const secrets = { for: hashRecipients(recipients), has: keys ? await hashSecrets(dir, privateFiles) : [] }
+  const { secretKey } = (running?.config ?? config).keys
+  const own = keys ? await hashSecrets(dir, privateFiles, secretKey) : { has: [], sum: [] }
+  const secrets = { for: hashRecipients(recipients), ...own }
   contents.secrets = secrets
-  const hashes = formatHashes('for', secrets.for) + formatHashes('has', secrets.has)
+  const hashes = formatHashes('for', secrets.for) + formatHashes('has', secrets.has) + formatHashes('sum', secrets.sum)
   const end = formatPair('end', (await ledgers.link(last))?.hash ?? '', last)
   const label = formatLabel(ranges) + end + formatPair('bin', originalProgram.digest, originalProgram.bytes) + hashes
   const write = async (archive: ArchiveWriter): Promise<string[]> => {
     const observers = (options.observers ?? []).slice(0, OBSERVERS_MAX)
+    const notes = [...settings.notes]
+    const peers = await savePeers?.().catch((error: unknown) => {
+      notes.push(`it lacks the peers' addresses and the bans, which cannot be read: ${messageOf(error)}`)
+      return undefined
+    })
     const manifest: Manifest = {
       version: VERSION,
       id: randomUUID(),
@@ -197,12 +213,14 @@ async function writePinned(
       privateFiles: keys,
       observers,
       ...(!ofProgram.isWhole && { lacksProgram: true }),
-      ...((awaitedBefore || wanted) && { awaited: pending })
+      ...((awaitedBefore || wanted) && { awaited: pending }),
+      peers,
+      defaultName: await readDefaultName(dir),
+      heldGuests: (await readHeld(ledgers)).own
     }
     await archive.write(BACKUP_FRAMES.manifest, Buffer.from(JSON.stringify(manifest)))
     const bytes = Buffer.from(settings.text)
     await writeFileEntry(archive, { path: 'cfg/hp.cfg', bytes: bytes.length, executable: false }, [bytes])
-    const notes = [...settings.notes]
     const lacking = describeAwaited(wanted === null ? 1 : ledgers.first())
     if (awaitedBefore) notes.push(`it lacks ${lacking}: keep the backups that have them`)
     if (last > seq) {
@@ -248,6 +266,7 @@ async function writePinned(
     stateRoot: root,
     notes: written.result,
     ...contents,
+    ...(!keys && { lacksKeys: true }),
     ...(privateEntries > 0 && { privateEntries }),
     ...(sha256 && { sha256 })
   }

@@ -2,6 +2,7 @@
 
 import { listSome } from '../../base/util/format.ts'
 import { describeAbstention, explainAbstention } from '../../consensus/abstention.ts'
+import { describeHolds } from '../admin-api/hold-words.ts'
 import type { DoctorCheck } from '../admin-api/index.ts'
 import type { NodeView } from '../node-view.ts'
 import { raise } from './check.ts'
@@ -26,6 +27,13 @@ export function examineChain({ engine, ledgers, network }: View): DoctorCheck[] 
   const foreign = network.connected().filter((peer) => engine.status.isForeign(peer))
   if (foreign.length === 0) return []
   return [raise('peer-forked', `peers are on another chain: ${listSome(foreign)}`, 'run `hp-p2p doctor` on them')]
+}
+
+export function examineHolds({ config, heldGuests, integrations }: NodeView): DoctorCheck[] {
+  const names = integrations.list().flatMap(({ name, isHeld }) => (isHeld ? [name] : []))
+  return describeHolds(config.dir, { guests: heldGuests.own, integrations: names }).map(({ subject, cause, remedy }) =>
+    raise('restore-holds', cause, remedy, { subject })
+  )
 }
 
 /** True while later ledgers may still come from another node. Forgetting votes would abandon them. */

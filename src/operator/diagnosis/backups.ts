@@ -8,6 +8,7 @@ import { check, raise } from './check.ts'
 
 /** The alerts HpBackupOld and HpBackupCopyOld have the same limit. */
 const OLD_MS = 2 * DAY_MS
+const OF_CONSOLE = "the console's backups do not count, because they lie in the node's directory, and are lost with it"
 
 function adviseOnBackups(hasOne: boolean): string {
   const service = ownServiceName()
@@ -19,11 +20,12 @@ function adviseOnBackups(hasOne: boolean): string {
 
 const ago = (atMs: number): string => `${describeSpan(Date.now() - atMs)} ago`
 
-export function examineBackups({ last, failure }: BackupStatus): DoctorCheck {
+export function examineBackups({ last, failure, hasConsoleBackups }: BackupStatus): DoctorCheck {
   const found =
     last === null ? 'no backup is recorded' : `the last backup succeeded ${ago(last.atMs)}, at ledger ${last.seq}`
   if (failure !== null) return raise('backup-failed', `${found}; one failed ${ago(failure.atMs)}: ${failure.reason}`)
-  if (last === null || Date.now() - last.atMs > OLD_MS) return raise('no-backup', found, adviseOnBackups(last !== null))
+  if (last === null || Date.now() - last.atMs > OLD_MS)
+    return raise('no-backup', hasConsoleBackups ? `${found}; ${OF_CONSOLE}` : found, adviseOnBackups(last !== null))
   if (last.roomFor === undefined) return check('backup', 'ok', found)
   const room = `${found}, but its disk has room for only ${formatCount(last.roomFor, 'backup')}`
   return raise('backup-disk-small', room)

@@ -10,7 +10,7 @@
 import { contractPaths } from '../../config/index.ts'
 import type { DoctorCheck, NodeStatus } from '../admin-api/index.ts'
 import type { NodeView } from '../node-view.ts'
-import { describeOwnAbstention, examineChain } from './after-restore.ts'
+import { describeOwnAbstention, examineChain, examineHolds } from './after-restore.ts'
 import { examineBackups, examineCopies } from './backups.ts'
 import { excuseBadInputs, markConsequences } from './causes.ts'
 import { examineAgreedTime, examineClock } from './clock.ts'
@@ -51,6 +51,7 @@ export function runChecks(node: NodeView, status: NodeStatus, standstill = findS
     examineAgreedTime(status.timeAheadMs),
     ...examineWebhooks(dir, status.webhooks),
     ...examineSharing(dir, node.webhooks.sharing()),
+    ...examineHolds(node),
     ...examineRisks(node),
     ...examineStrayErrors(node.strayErrors),
     ...(status.backup ? [examineBackups(status.backup), ...examineCopies(status.backup)] : []),

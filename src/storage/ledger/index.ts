@@ -15,7 +15,7 @@ export { countLedgers, describeRanges, type KeptRange, subtractRanges } from './
 export { readConfig, readTip, readToExecute } from './read-chain.ts'
 export { FEW_TO_SCAN } from './reader.ts'
 export { type AcceptedRecoveries, buildRecovery, type RecoveredResult, type Recovery } from './recovery.ts'
-export { RESTORED_META } from './restored.ts'
+export { HELD_MAX, type Held, RESTORED_META, readHeld, writeHeld } from './restored.ts'
 export { followVotes, inRuns, type PreparedRun, RUN, verifyAhead, votesOf } from './runs.ts'
 export type { Outcome } from './scan.ts'
 export { visitBusy } from './search.ts'

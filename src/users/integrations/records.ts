@@ -27,6 +27,7 @@ const NEWER_FIELDS = v.object({
   convertsLatin1: v.optional(v.boolean()),
   changedMs: v.optional(v.number()),
   renewedMs: v.optional(v.number()),
+  isHeld: v.optional(v.literal(true)),
   nodes: v.optional(
     v.pipe(
       v.array(v.pipe(v.string(), v.regex(HEX_32))),

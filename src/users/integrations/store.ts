@@ -148,13 +148,31 @@ export class IntegrationStore {
       const changedMs = Math.max(Date.now(), (before.changedMs ?? 0) + 1)
       const integration: Integration = {
         ...before,
-        ...(token !== undefined && { tokenHash: hashOf(token), renewedMs: changedMs }),
+        ...(token !== undefined && { tokenHash: hashOf(token), renewedMs: changedMs, isHeld: undefined }),
         changedMs,
         nodes: edit.nodes === null ? undefined : (edit.nodes ?? before.nodes),
         webhook: editWebhook(before.webhook, edit, seq)
       }
       await edit.check?.(before, integration)
       await this.#put(before, integration)
+      return { integration, before }
+    })
+  }
+
+  /** For a restore. A renewal, an import or `confirm` ends the hold. */
+  holdAll(): Promise<void> {
+    return this.#mutex.run(async () => {
+      const held = this.#all.map((each) => ({ ...each, isHeld: true as const }))
+      if (held.length > 0) await this.#save(held, {})
+    })
+  }
+
+  /** This is no change of the settings, so those of a partner, which may be newer, still win. */
+  confirm(name: string): Promise<Omit<Issued, 'token'>> {
+    return this.#mutex.run(async () => {
+      const before = this.get(name)
+      const { isHeld, ...integration } = before
+      if (isHeld) await this.#put(before, integration)
       return { integration, before }
     })
   }

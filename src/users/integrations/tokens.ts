@@ -82,6 +82,8 @@ export class Tokens {
       throw badToken(
         'this node knows no such token. A token works only at the node that has made or imported it, until it is renewed or removed: see `hp-p2p integration ls` there'
       )
+    if (integration.isHeld)
+      throw badToken('this node was restored from a backup, and its operator has yet to confirm this token')
     if (exchange.header('hp-user') !== undefined || exchange.header('hp-signature') !== undefined)
       throw badRequest('a request has one user: send either the token, or HP-User and HP-Signature')
     return integration

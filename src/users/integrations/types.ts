@@ -44,6 +44,8 @@ export interface Integration {
   /** The times of the last change, and of the last new token. Each only ever rises. */
   readonly changedMs?: number | undefined
   readonly renewedMs?: number | undefined
+  /** It comes from a backup, and may have been revoked since. Its token and its webhook wait for the operator. */
+  readonly isHeld?: true | undefined
   /** The keys of the two nodes that share the integration. */
   readonly nodes?: readonly PublicKey[] | undefined
   readonly webhook?: Readonly<Webhook> | undefined

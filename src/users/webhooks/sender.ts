@@ -116,13 +116,12 @@ export class Sender {
   }
 
   /**
-   * True if the pending call may have been made before a restore, and the operator has not resumed since. Only a reply
-   * would show it in the ledgers.
+   * True if the pending call may have been made before a restore, and the operator has not resumed since. A reply in the
+   * ledgers shows that it was made, but a missing one shows nothing, because the restore may have undone it.
    */
   get isInDoubt(): boolean {
-    const { api, reply } = this.integration.webhook
     const knownMs = Math.max(this.pending?.event.timeMs ?? Infinity, this.progress.movedMs ?? 0)
-    return api === true && !reply && knownMs < this.options.restoredMs
+    return this.integration.webhook.api === true && knownMs < this.options.restoredMs
   }
 
   get #notFoundCount(): number {

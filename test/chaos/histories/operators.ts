@@ -110,7 +110,8 @@ export class Operators {
     for (const { node, path, startMs } of this.backups.values()) {
       const { dir } = this.network.node(node)
       await rename(dir, `${dir}.lost`)
-      const { seq, tip } = await this.command<RestoreReport>('restore', path, dir)
+      const { seq, tip, holds } = await this.command<RestoreReport>('restore', path, dir)
+      for (const name of holds.integrations) await this.command('integration', 'edit', dir, name, '--confirm')
       await this.network.placeLog(node)
       this.forgetArchive(node, startMs)
       this.timeline.tell(`node ${node}: restored with the state of ledger ${seq}, and ledgers up to ${tip}`)

@@ -137,3 +137,30 @@ it('a restricted node identifies itself only to those on its list', { timeout: T
   expect((await ask(listed)).agentVersion).toBe('hp-p2p/test')
   await expect(ask()).rejects.toThrow()
 })
+
+it('a held peer gives, and gets only the status until its hold ends', { timeout: TIMEOUT_MS }, async () => {
+  const guest = await startNode(createKeyPair())
+  const key = guest.network.publicKey
+  let isHeld = true
+  const node = { ...guest.options.node, isGuest: () => true, isHeld: () => isHeld }
+  const { network: host } = await startNode(createKeyPair(), { restrict: true, node, peers: [guest.address] })
+  const heard: string[] = []
+  guest.network.onGossip('consensus', (content) => {
+    heard.push(Buffer.from(content).toString())
+    return 'accept'
+  })
+  for (const each of [host, guest.network]) await each.handle('data', 1, {}, async () => Buffer.from(SECRET))
+  await until('the subscription', () => host.subscribers('consensus').includes(key))
+  const askHost = () => guest.network.request(host.publicKey, 'data', new Uint8Array())
+
+  host.repeatTo(key, 'consensus', Buffer.from('early'))
+  expect(Buffer.from(await host.request(key, 'data', new Uint8Array())).toString()).toBe(SECRET)
+  await expect(askHost()).rejects.toMatchObject({ code: 'refused' })
+  await guest.network.status(host.publicKey)
+
+  isHeld = false
+  expect(Buffer.from(await askHost()).toString()).toBe(SECRET)
+  await host.publish('consensus', Buffer.from('late'))
+  await until('the gossip', () => heard.includes('late'))
+  expect(heard).toEqual(['late'])
+})

@@ -13,6 +13,7 @@ import { withLedgerStore } from '../../../src/engine/replication/stopped.ts'
 // The commands load this on demand, which would count against a test's time.
 import '../../../src/node/index.ts'
 import { backupDirectory, restoreBackup } from '../../../src/operator/backup/index.ts'
+import { settleRestoredMs } from '../../../src/users/webhooks/service/stored-progress.ts'
 import { callCli } from '../../helpers/call-cli.ts'
 import { runCli } from '../../helpers/cli.ts'
 import { makeTempDir } from '../../helpers/cluster.ts'
@@ -138,10 +139,14 @@ it("refuses another network's hist/", async () => {
   await expect(start(own.dir)).rejects.toThrow(`has the ledgers of network ${other.networkId}`)
 })
 
-it('stays in its network if only the ledger store is lost', async () => {
+it('stays in its network if only the ledger store is lost, and then holds earlier API calls', async () => {
   const { dir, ledgers, networkId } = await found()
+  const readRestoredMs = () => withLedgerStore(dir, (store) => settleRestoredMs(store, 7))
+  await start(dir)
+  expect(await readRestoredMs()).toBe(0)
   fs.rmSync(ledgers, { recursive: true })
   expect(await start(dir)).toBe(networkId)
+  expect(await readRestoredMs()).toBe(7)
 })
 
 it('runs with a read-only cfg/ that has no mark, but founds no network there', async () => {

@@ -202,6 +202,7 @@ it.each([
 
   const { path } = JSON.parse(await run('backup', node.dir, join(dir, 'backups'), '--keep', '2', '--json'))
   await run('restore', path, join(dir, 'spare'))
+  await run('integration', 'edit', join(dir, 'spare'), 'erp', '--confirm')
   fs.cpSync(join(dir, 'spare/cfg'), cfg, { recursive: true })
   expect(readKeys()).toEqual(before)
   expect(await run('status', node.dir)).not.toContain('key-missing')

@@ -17,9 +17,9 @@ vi.setConfig({ testTimeout: 400_000 })
 
 const backUp = ({ dir }: NodeProcess) => callJson(['backup', dir, `${dir}.hpb`])
 
-async function restore({ dir }: NodeProcess): Promise<void> {
+async function restore({ dir }: NodeProcess): Promise<{ tip: number }> {
   await rm(dir, { recursive: true })
-  await callJson(['restore', `${dir}.hpb`, dir])
+  return await callJson(['restore', `${dir}.hpb`, dir])
 }
 
 /** A closed network is restored. Its two validators have the total 1, and its archive has 101. */
@@ -41,8 +41,9 @@ async function restoreNetwork() {
   for (let count = 0; count < 10; count++) await user.ask('add 10\n')
   await backUp(archive)
   await cluster.stopAll()
-  for (const node of cluster.nodes) await restore(node)
-  return { cluster, validators, archive, startValidators }
+  for (const node of validators) await restore(node)
+  const archiveTip = (await restore(archive)).tip
+  return { cluster, validators, archive, archiveTip, startValidators }
 }
 
 it("takes three commands on each of four validators, and goes on from an observer's newer backup", async () => {
@@ -97,13 +98,20 @@ it('goes on without a lost observer only by force', async () => {
 })
 
 it("waits for an observer's newer backup, and goes on from it", async () => {
-  const { cluster, archive, startValidators } = await restoreNetwork()
+  const { cluster, archive, archiveTip, startValidators } = await restoreNetwork()
   await startValidators()
   const answer = (await cluster.connect(0)).ask('add 1\n')
   const found = await cluster.node(0).waitFor('an input', (it) => it.pendingInputs === 1)
   expect(warningsOf(found).join()).toContain(`may have a newer backup: ${archive.publicKey}`)
   await archive.start()
   expect(await answer).toBe('102\n')
+  // The archive may have been expelled since the validators' backups, so it has given its ledgers, and got none.
+  const { dir } = cluster.node(0)
+  const held = await cluster.node(0).waitFor('the end of the visit', ({ peers }) => peers === 1)
+  expect(held.conditions.map(({ code }) => code)).toContain('restore-holds')
+  expect((await adminRequest(archive.dir, '/v1/status')).seq).toBe(archiveTip)
+  await callJson(['peers', 'admit', dir, archive.publicKey])
+  await cluster.waitUntilReady()
   expect(await (await cluster.connect(2)).ask('add 1\n')).toBe('103\n')
 })
 
@@ -116,6 +124,7 @@ it.each([
   await startValidators()
   const user = await cluster.connect(0)
   for (let count = 0; count < writes; count++) await user.ask('add 1\n')
+  await callJson(['peers', 'admit', cluster.node(0).dir, archive.publicKey])
   await archive.start()
   await archive.waitFor('its finding', (it) => it.sync === 'forked' && it.userUrls.length === 0 && it.peers === 2)
   await expect(fetch(archive.userUrl.replace('ws', 'http'))).rejects.toThrow()

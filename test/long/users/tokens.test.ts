@@ -73,6 +73,8 @@ it('a token serves a signed-only network across a kill and a restore, and stays 
   expect(await callCli(['restore', whole, node.dir])).toMatchObject({ code: 0 })
   await node.start()
   await cluster.waitUntilReady()
+  expect((await call('request', request)).status).toBe(401)
+  await callJson(['integration', 'edit', node.dir, 'erp', '--confirm'])
   expect(await repeat()).toEqual(first)
   expect(await jsonOf(served('read?message=count', {}))).toBe(1)
 

@@ -11,6 +11,7 @@ import { adminRequest } from '../../../src/operator/admin-api/index.ts'
 import { HAS_BROWSER, openPage } from '../../helpers/browser.ts'
 import { runCli, runJson } from '../../helpers/cli.ts'
 import { Cluster, makeTempDir } from '../../helpers/cluster.ts'
+import { confirmHolds } from '../../helpers/confirm-holds.ts'
 import { needs } from '../../helpers/needs.ts'
 import type { NodeProcess } from '../../helpers/node-process.ts'
 import { NAME, NEEDS_OFFICE, openOffice, PROXY } from '../../helpers/office.ts'
@@ -71,7 +72,7 @@ async function reaches(node: NodeProcess, what: string, check: (webhook: Webhook
 async function restore(node: NodeProcess): Promise<void> {
   await node.stop()
   await rm(node.dir, { recursive: true })
-  await runJson(['restore', `${node.dir}.hpb`, node.dir])
+  await confirmHolds(await runJson(['restore', `${node.dir}.hpb`, node.dir]))
 }
 
 const VERIFY_IN_NODE = `const { Webhook } = require('standardwebhooks')

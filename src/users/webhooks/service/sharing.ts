@@ -134,7 +134,8 @@ export class Sharing {
     return {
       role: this.#roles.get(sender)?.role ?? 'standby',
       // The partner may have the ledgers of a gap, but a receiver that is gone is gone for both.
-      isReady: this.#isRunning && this.options.isCurrent() && (stop === undefined || stop === 'gone'),
+      isReady:
+        this.#isRunning && !integration.isHeld && this.options.isCurrent() && (stop === undefined || stop === 'gone'),
       changedMs: integration.changedMs ?? 0,
       topics: hashOf(integration.webhook.topics),
       progress

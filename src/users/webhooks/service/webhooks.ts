@@ -296,6 +296,7 @@ export class Webhooks {
       ...this.options,
       createReplier: ({ seed }) => new Replies(seed, this.options),
       mayCall: (each) => {
+        if (each.integration.isHeld) return false
         const { api, reply } = each.integration.webhook
         // A node that is behind may have yet to fetch the reply, which shows that the call has been made.
         return this.#sharing.mayCall(each) && (!(api && reply) || this.options.isCurrent())

@@ -32,10 +32,13 @@ import {
   readConfigText,
   writeConfig
 } from '../../../../src/config/index.ts'
+import { readDefaultName, saveDefaultName } from '../../../../src/config/names.ts'
 import { withLedgerStore } from '../../../../src/engine/replication/stopped.ts'
 import { Approvals } from '../../../../src/governance/approvals.ts'
 import { isProgramWhole } from '../../../../src/governance/deploy/store.ts'
 import { GuestLists } from '../../../../src/governance/join/guest-lists.ts'
+import { HeldGuests } from '../../../../src/governance/join/held-guests.ts'
+import { restorePeers, saveStoppedPeers } from '../../../../src/network/peers/saved-peers.ts'
 import { ArchiveWriter, writeArchive } from '../../../../src/operator/backup/archive.ts'
 import { backUp } from '../../../../src/operator/backup/back-up.ts'
 import { BACKUP_FRAMES, PIECE_BYTES_MAX } from '../../../../src/operator/backup/entries.ts'
@@ -45,14 +48,18 @@ import {
   backupDirectory,
   exportLedgers,
   importDirectory,
+  readBackupStatus,
   restoreBackup,
   verifyExport,
   writeBackup
 } from '../../../../src/operator/backup/index.ts'
+import { examineBackups } from '../../../../src/operator/diagnosis/backups.ts'
 import { encodeLinkRecord, type LedgerLink, verifyChain, verifyKept } from '../../../../src/storage/ledger/index.ts'
 import { RESTORED_META } from '../../../../src/storage/ledger/restored.ts'
 import { LedgerStore } from '../../../../src/storage/ledger/store.ts'
 import { StateStore } from '../../../../src/storage/state/store.ts'
+import { IntegrationStore } from '../../../../src/users/integrations/store.ts'
+import { callJson } from '../../../helpers/call-cli.ts'
 import { needs } from '../../../helpers/needs.ts'
 import { waitUntil } from '../../../helpers/wait.ts'
 import { callCli, finishCli, startCli } from '../../../unit/cli/run-cli.ts'
@@ -901,7 +908,7 @@ describe('a file that is no good backup', () => {
   })
 })
 
-it('keeps the guests of all validators, and names the connected observers', async () => {
+it('holds the guests of all validators, also in the next backup, and names the connected observers', async () => {
   const agreed = makeConfig()
   const [self, host] = agreed.unl as [string, string]
   const [own, hosted, observer] = USERS as [string, string, string]
@@ -916,7 +923,55 @@ it('keeps the guests of all validators, and names the connected observers', asyn
   await writeBackup(node, fileOf('guests'), { observers: [observer] })
   await restoreBackup(fileOf('guests'), fileOf('restored'))
   await withLedgerStore(fileOf('restored'), async (ledgers) => {
-    expect((await GuestLists.open({ self, chain, ledgers })).permanent()).toEqual([own, hosted])
+    expect((await GuestLists.open({ self, chain, ledgers })).permanent()).toEqual([])
+    const held = await HeldGuests.open({ chain, ledgers })
+    expect([held.own, held.mayConnect(own), held.mayConnect(hosted)]).toEqual([[own], true, true])
     expect(Buffer.from((await ledgers.getMeta(RESTORED_META)) ?? []).toString()).toContain(observer)
+  })
+  await backupDirectory(fileOf('restored'), fileOf('next'))
+  expect((await restoreBackup(fileOf('next'), fileOf('again'))).holds.guests).toEqual([own])
+})
+
+it('holds the integrations until each is confirmed or renewed', async () => {
+  const before = await IntegrationStore.open(node.dir)
+  for (const name of ['erp', 'crm', 'old']) await before.add(name, undefined, 0)
+  await writeBackup(node, fileOf('backup'))
+  const { dir, holds } = await restoreBackup(fileOf('backup'), fileOf('restored'))
+  expect(holds.integrations).toEqual(['erp', 'crm', 'old'])
+  await callJson(['integration', 'edit', dir, 'erp', '--confirm'])
+  await callJson(['integration', 'renew', dir, 'crm'])
+  const after = await IntegrationStore.open(dir)
+  expect(after.list().map(({ isHeld }) => isHeld)).toEqual([undefined, undefined, true])
+  expect(after.get('erp')).toEqual(before.get('erp'))
+})
+
+it("has the peers' addresses, the bans and the node's name", async () => {
+  const [known, banned] = USERS as [string, string]
+  const peers = {
+    [`/hp/addresses/${known}`]: [{ transport: '/ip4/127.0.0.1/tcp/22960/ws', workedMs: 5 }],
+    [`/hp/bans/${banned}`]: { reason: 'floods', untilMs: 9e12, durationMs: 9e12 }
+  }
+  await closeNode()
+  await restorePeers(contractPaths(node.dir).hist, peers)
+  await saveDefaultName(node.dir, 'north')
+  await backupDirectory(node.dir, fileOf('backup'))
+  const { dir } = await restoreBackup(fileOf('backup'), fileOf('restored'))
+  expect(await saveStoppedPeers(contractPaths(dir).hist, [], log)).toEqual(peers)
+  expect(await readDefaultName(dir)).toBe('north')
+})
+
+it("counts no backup without the key or the program, and none of the console's", async () => {
+  const health = () => examineBackups(readBackupStatus(node.dir))
+  await backUp(node, fileOf('keyless'), { keys: false })
+  await backUp(node, contractPaths(node.dir).backups, { keep: 1 })
+  expect(JSON.stringify(health())).toMatch(/no backup is recorded; the console's backups do not count/)
+  await backUp(node, fileOf('whole'), {})
+  expect(health().state).toBe('ok')
+  await rm(join(node.dir, 'bin/contract'))
+  await backUp(node, fileOf('lacking'), { isProgramWhole })
+  await backUp(node, fileOf('auditor'), { keys: false, isProgramWhole })
+  expect(readBackupStatus(node.dir)).toMatchObject({
+    last: { path: fileOf('whole') },
+    failure: { reason: expect.stringContaining('lacking may lack the program') }
   })
 })

@@ -521,6 +521,33 @@ it.for(KINDS)("keeps the last backup with a private file, or with an integration
   expect([await site.night(1)]).toEqual(site.list())
 })
 
+it.for(KINDS)('keeps the last backup with the former content of a private file or the program: %s', async (kind) => {
+  const site = await new Site(kind).create()
+  const write = (path: string, text: string, ageMs = 0) => {
+    fs.writeFileSync(join(site.dir, path), text)
+    // The next night is a day from now.
+    const time = new Date(Date.now() + 86_400_000 - ageMs)
+    fs.utimesSync(join(site.dir, path), time, time)
+  }
+  write('bin/app', 'code')
+  write('signer.pem', 'first', 2 * 86_400_000)
+  const withFirst = await site.night(1)
+  write('signer.pem', 'second')
+  const withSecond = await site.night(1)
+  write('signer.pem', 'third')
+  await site.night(1)
+  const withProgram = await site.night(1)
+  write('bin/app', '\0\0\0\0')
+  await site.night(1)
+  const newest = await site.night(1)
+  expect(site.list()).toEqual([withFirst, withSecond, withProgram, newest])
+  for (const count of [1, 2, 3, 4]) {
+    write('counter', String(count))
+    await site.night(1)
+  }
+  expect(site.list()).toHaveLength(5)
+})
+
 it('keeps the last backup that a former recipient can open', async () => {
   const site = await new Site('rclone').create()
   const last = await site.night(1)

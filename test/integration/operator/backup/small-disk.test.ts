@@ -86,14 +86,20 @@ it.each([100, 2.5])('keeps the last backup with the key beside keyless ones, wit
   const withKey = await night(1)
   for (let count = 0; count < 2; count++) {
     vi.setSystemTime(Date.now() + 86_400_000)
-    const made = backUp(node, disk, { keep: 1, keys: false })
-    // The last good backup and the one with the key leave no room for a third.
-    if (copies < 3 && count === 1) await expect(made).rejects.toThrow(NO_ROOM)
-    else expect((await made).notes).toContainEqual(expect.stringContaining(`${withKey} is kept`))
+    const made = await backUp(node, disk, { keep: 1, keys: false })
+    expect(made.notes).toContainEqual(expect.stringContaining(`${withKey} is kept`))
     expect(listed()).toEqual([withKey, expect.any(String)])
   }
   room = 100
   expect([await night(1)]).toEqual(listed())
+})
+
+it('deletes no backup with the key for one without', async () => {
+  room = 100
+  const withKey = [await night(2), await night(2)]
+  vi.setSystemTime(Date.now() + 86_400_000)
+  await backUp(node, disk, { keep: 1, keys: false })
+  expect(listed()).toEqual([...withKey, expect.any(String)])
 })
 
 it('keeps the new backup although the clock has gone back', async () => {

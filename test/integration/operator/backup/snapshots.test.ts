@@ -127,9 +127,10 @@ it("takes over the folder's backups, and keeps an encrypted one until enough new
   expect(fs.readdirSync(folder)).toEqual([written[3]])
 })
 
-it('keeps the newest snapshot with the key', async () => {
+it('deletes no snapshot with the key for one without, and does not record that', async () => {
   for (const keys of [true, true, false, false, false, false]) await night({ keys })
-  expect(repository.listGood()).toEqual([written[1], ...written.slice(-KEEP)])
+  expect(repository.listGood()).toEqual([written[0], written[1], ...written.slice(-KEEP)])
+  expect(readBackupStatus(node.dir).copy?.last?.atMs).toBeLessThan(Date.now())
 })
 
 it('writes backups while a copy hangs, and that copy leaves them to the next run', async () => {

@@ -40,6 +40,14 @@ describe('a token', () => {
     )
   })
 
+  it('is refused after a restore, until the operator confirms it', async () => {
+    const { ask, headers, store } = await startWithToken()
+    await store.holdAll()
+    expect(faultOf(await ask('/v1/read?message=get', { headers }))).toBe('401 bad_token refused')
+    for (const { name } of store.list()) await store.confirm(name)
+    expect((await ask('/v1/read?message=get', { headers })).status).toBe(200)
+  })
+
   it('runs on an adapted server as its user, and reaches no ledger', async () => {
     const { ask, headers, user, reached } = await startAdapted()
     expect([(await ask('/a', { body: 'b', headers })).status, (await ask('/a', { headers })).status]).toEqual([

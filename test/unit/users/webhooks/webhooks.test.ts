@@ -334,7 +334,7 @@ const calls = (...statuses: number[]) => statuses.map((status) => `a/x {"json":$
 
 /** Makes three calls, and restores a backup from before them. The node then starts at the time of ledger 3.5. */
 async function restoreAfterCalls(settings: object) {
-  const { receiver, disk, clock, start, restore } = await prepareApi(settings)
+  const { receiver, disk, clock, network, start, restore } = await prepareApi(settings)
   const first = await start()
   first.address(calls(201))
   await first.reaches({ seq: 1 })
@@ -347,7 +347,7 @@ async function restoreAfterCalls(settings: object) {
   await second.webhooks.stop()
   restore(backup)
   clock.now = () => 3500
-  return { start, clock, made: () => receiver.got.map(({ body }) => Number(body)) }
+  return { start, clock, network, made: () => receiver.got.map(({ body }) => Number(body)) }
 }
 
 it('without replies, repeats a call from before a restore only when the operator says so', async () => {
@@ -392,6 +392,25 @@ it('resumes a held call although the clock was ahead at the first start', async 
   await webhooks.resume('erp')
   await reaches({ seq: 3 })
   expect(made().slice(4)).toEqual([202, 203, 204])
+})
+
+it('with replies, holds a call whose reply the restore has undone', async () => {
+  const { start, made, network } = await restoreAfterCalls({})
+  network.replies.pop()
+  await (await start()).reaches({ state: 'failing', event: 'evt_3_3000_0', lastError: { code: 'restored' } })
+  expect(made()).toEqual([201, 202, 203, 204])
+})
+
+it('sends nothing for a held integration until it is confirmed', async () => {
+  const { receiver, integrations, start } = await prepare()
+  await integrations.holdAll()
+  const { close, reaches } = await start()
+  close('a/x 1\n')
+  await reaches({ event: 'evt_1_1000_0' })
+  await new Promise((resolve) => setTimeout(resolve, 300))
+  expect(receiver.got).toEqual([])
+  await integrations.confirm('erp')
+  await reaches({ delivered: 1 })
 })
 
 it('with replies, goes on after a restore by itself', async () => {
