@@ -25,7 +25,6 @@ const KNOWN: Record<string, [lines: number, why: string]> = {
   'cli/project/dev-network.ts': [2, 'concerns only the trial network of `dev`'],
   'cli/service/move.ts': [1, 'moves a folder that is in the way as a whole, which loses nothing'],
   'config/keys.ts': [1, 'says where a hash comes from'],
-  'config/network-mark.ts': [1, 'only without any ledgers, after the advice to mount them [lost-history]'],
   'config/read.ts': [3, 'only for a missing key or an empty hp.cfg, after the advice to put it back [load]'],
   'consensus/abstention.ts': [1, 'only for a lone validator that awaits no other node [after-restore]'],
   'consensus/invariants.ts': [1, 'warns against the step'],
