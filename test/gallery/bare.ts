@@ -5,6 +5,7 @@ import { mkdir, open, readFile } from 'node:fs/promises'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { findInstalledCommand } from '../../src/base/util/interpreters.ts'
 import { CONTRACT_PATH } from '../../src/contract/process/command.ts'
 import { findFreePort, HOST } from '../helpers/ports.ts'
 import { waitUntil } from '../helpers/wait.ts'
@@ -32,7 +33,9 @@ export async function withBareProgram<T>(project: string, dir: string, use: (sit
   )
   const logPath = join(dir, 'output.log')
   const log = await open(logPath, 'w')
-  const child = spawn(command, args, {
+  // The packages were installed for the Python of the PATH, which the nodes take too.
+  const executable = (command === 'python3' && findInstalledCommand(command)) || command
+  const child = spawn(executable, args, {
     cwd: join(dir, 'state'),
     env: { PATH: CONTRACT_PATH, HOME: dir, PYTHONPATH: join(dir, 'bin') },
     stdio: ['ignore', log.fd, log.fd]

@@ -4,7 +4,7 @@ set -eu
 [ -e .installed ] && exit
 mkdir -p bin state
 
-python3 -m pip install --quiet --no-compile --no-deps --target bin django==5.2.20 asgiref==3.14.1 sqlparse==0.6.1
+python3 -m pip install --quiet --no-compile --no-deps --target bin django==6.1.4 asgiref==3.14.1 sqlparse==0.6.1
 
 cd bin
 export PYTHONDONTWRITEBYTECODE=1 DJANGO_SUPERUSER_PASSWORD=gallery-secret

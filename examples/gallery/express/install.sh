@@ -6,7 +6,7 @@ set -eu
 mkdir -p bin state
 
 # The date pins the packages that they depend on.
-(cd bin && echo "{}" >package.json && npm install --silent --no-audit --no-fund --ignore-scripts --before 2026-12-01 express@5 express-session@1.19.0)
+(cd bin && echo "{}" >package.json && npm install --silent --no-audit --no-fund --ignore-scripts --before 2027-01-08 express@5.3.0 express-session@1.19.0)
 
 cat >bin/app.js <<'END'
 const { existsSync } = require('node:fs')

@@ -5,7 +5,7 @@ set -eu
 mkdir -p bin state
 
 # The date pins the packages that it depends on.
-(cd bin && echo "{}" >package.json && npm install --silent --no-audit --no-fund --ignore-scripts --before 2026-12-01 node-red@4.1)
+(cd bin && echo "{}" >package.json && npm install --silent --no-audit --no-fund --ignore-scripts --before 2027-01-08 node-red@5.0.12)
 
 hash=$(cd bin && node -p 'require("bcryptjs").hashSync("gallery-secret", 8)')
 cp bin/node_modules/node-red/settings.js state/

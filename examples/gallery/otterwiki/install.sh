@@ -4,13 +4,14 @@ set -eu
 [ -e .installed ] && exit
 mkdir -p bin state
 
+# It pins older releases of PyYAML and lxml, which have no builds for Python 3.15.
 python3 -m pip install --quiet --no-compile --no-deps --target bin \
-  otterwiki==2.26.1 gunicorn==27.0.1 packaging==26.4 \
+  otterwiki==2.28.2 gunicorn==27.0.1 \
   Flask-Login==0.6.3 Flask-Mail==0.10.0 Flask-SQLAlchemy==3.1.1 Flask-WTF==1.2.2 Flask==3.1.3 GitPython==3.2.1 \
-  Jinja2==3.1.6 MarkupSafe==3.0.4 PyYAML==6.0.2 Pygments==2.20.0 SQLAlchemy==2.0.36 WTForms==3.3.2 Werkzeug==3.1.9 \
-  beautifulsoup4==4.12.3 blinker==1.9.0 click==8.5.1 feedgen==1.0.0 gitdb==4.0.12 greenlet==3.5.6 itsdangerous==2.2.0 \
-  lxml==6.1.1 mistune==3.3.3 pillow==13.0.0 pluggy==1.5.0 python-dateutil==4.0.0 regex==2026.2.28 smmap==5.0.3 \
-  soupsieve==2.10 typing_extensions==4.16.0 tzdata==2026.6 unidiff==0.7.5
+  Jinja2==3.1.6 MarkupSafe==3.0.4 PyYAML==6.0.5 Pygments==2.20.0 SQLAlchemy==2.0.36 WTForms==3.3.2 Werkzeug==3.1.9 \
+  beautifulsoup4==4.12.3 blinker==1.9.0 click==8.5.1 feedgen==1.0.0 gitdb==4.0.12 itsdangerous==2.2.0 \
+  lxml==6.2.1 mistune==3.3.4 pillow==13.0.0 pluggy==1.5.0 python-dateutil==4.0.0 regex==2026.11.24 smmap==5.0.3 \
+  soupsieve==4.2 typing_extensions==4.16.0 tzdata==2026.6 unidiff==0.7.5
 
 # It requires the first three settings. Flask looks for this file from bin/otterwiki, and the server works in the state.
 cat >bin/settings.cfg <<'END'

@@ -5,7 +5,7 @@ set -eu
 mkdir -p bin state/buckets/files
 
 # The date pins the packages that it depends on.
-(cd bin && echo "{}" >package.json && npm install --silent --no-audit --no-fund --ignore-scripts --before 2026-12-01 s3rver@3.7.1)
+(cd bin && echo "{}" >package.json && npm install --silent --no-audit --no-fund --ignore-scripts --before 2027-01-08 s3rver@3.7.1)
 
 # S3rver serves unsigned requests, and verifies no signature of version 4. So the access key itself is the password.
 cat >bin/start.js <<'END'

@@ -5,7 +5,7 @@ set -eu
 mkdir -p bin state
 
 # The date pins the packages that it depends on.
-(cd bin && echo "{}" >package.json && npm install --silent --no-audit --no-fund --ignore-scripts --before 2026-12-01 tiddlywiki@5.3.8)
+(cd bin && echo "{}" >package.json && npm install --silent --no-audit --no-fund --ignore-scripts --before 2027-01-08 tiddlywiki@5.4.1)
 
 node bin/node_modules/tiddlywiki/tiddlywiki.js state/wiki --init server
 

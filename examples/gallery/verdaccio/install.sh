@@ -5,7 +5,7 @@ set -eu
 mkdir -p bin state
 
 # The date pins the packages that it depends on.
-(cd bin && echo "{}" >package.json && npm install --silent --no-audit --no-fund --ignore-scripts --before 2026-12-01 verdaccio@6.8.0)
+(cd bin && echo "{}" >package.json && npm install --silent --no-audit --no-fund --ignore-scripts --before 2027-01-08 verdaccio@6.10.4)
 
 # Its paths are relative to this file.
 cat >state/config.yaml <<'END'
