@@ -13,6 +13,7 @@ import { TimeWatch } from './diagnosis/clock.ts'
 import { CutOffWatch } from './diagnosis/cut-off.ts'
 import { cacheForUsers } from './diagnosis/for-users.ts'
 import { examineRisks } from './diagnosis/risks.ts'
+import { SandboxWatch } from './diagnosis/sandbox.ts'
 import { examineSavedKeys } from './diagnosis/saved-keys.ts'
 import { logStart } from './diagnosis/setup-warnings.ts'
 import { StandstillWatch } from './diagnosis/standstill.ts'
@@ -50,7 +51,7 @@ export async function serveOperator(
 ): Promise<AdminSource> {
   const { config, lifecycle, log, signal } = node
   lifecycle.directory.watch((problem) => lifecycle.fail(problem))
-  const watches = [new StandstillWatch(node), new TimeWatch(node)]
+  const watches = [new StandstillWatch(node), new TimeWatch(node), new SandboxWatch(node.engine.status)]
   const timer = setInterval(() => {
     for (const watch of watches) watch.poll()
     node.lateness.poll(node)
