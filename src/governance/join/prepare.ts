@@ -70,13 +70,15 @@ import { checkNamedValidators } from './named-validators.ts'
 import { mayStartQuickly } from './quick-start.ts'
 import { askForSettings } from './settings.ts'
 import { takeStart } from './take-start.ts'
-import { type Waiting, waitForAdmission } from './waiting.ts'
+import { PeerLost, type Waiting, waitForAdmission } from './waiting.ts'
 
 const INVITATION_TIMEOUT_MS = 15_000
 const HELLO_TIMEOUT_MS = 20_000
 /** On a slow link, hello also gets this multiple of the time that the first contact took. A relay adds a handshake. */
 const HELLO_FACTOR = 6
 const HELLO_POLL_MS = 20
+/** A peer that stops fails its requests a moment before its connection ends. */
+const LOSS_NOTICED_MS = 1000
 const ASSUMED_CLOSED =
   'the other node did not say whether its network is closed, so this node admits only validators and their guests: if the network is open, set "restrict": false in hp.cfg'
 
@@ -93,7 +95,7 @@ export interface JoinOptions {
   recoveries?: Hash[] | undefined
   /** Unless the invitation is for an observer, the node asks to become a validator once it has caught up. */
   invitation?: (InvitationSecret & { networkId: Hash; isForObserver?: boolean }) | undefined
-  /** Makes a node without an invitation wait until a closed network admits it. */
+  /** Makes a node without an invitation wait until a closed network admits it, and any node for a peer that restarts. */
   waiting?: Waiting | undefined
   /** The ledgers to fetch, as far as the peer has them, and to keep. */
   history: History
@@ -187,13 +189,14 @@ async function chooseKey(dir: string, waitingKey: WaitingKey, { key }: JoinOptio
 async function prepareOnceAdmitted(dir: string, waitingKey: WaitingKey, options: JoinOptions): Promise<Joined> {
   const { waiting, invitation, signal } = options
   const key = await chooseKey(dir, waitingKey, options)
-  if (waiting === undefined || invitation !== undefined) return await prepareIn(dir, key, options)
-  const attempt = async (wasRefused: boolean): Promise<Joined> => {
+  if (waiting === undefined) return await prepareIn(dir, key, options)
+  const attempt = async (isRepeated: boolean): Promise<Joined> => {
     await removeAll(dir)
-    return await prepareIn(dir, { ...key, isNew: key.isNew && !wasRefused }, options)
+    return await prepareIn(dir, { ...key, isNew: key.isNew && !isRepeated }, options)
   }
   const keep = async () => (key.isNew ? await waitingKey.store(key.pair) : undefined)
-  return await waitForAdmission(attempt, { key: key.pair.publicKey, keep, signal }, waiting)
+  const joiner = { key: key.pair.publicKey, keep: invitation === undefined ? keep : null, signal }
+  return await waitForAdmission(attempt, joiner, waiting)
 }
 
 async function prepareIn(dir: string, key: OwnKey, options: JoinOptions): Promise<Joined> {
@@ -240,7 +243,14 @@ async function withPeer<T>(
     })
     try {
       await waitForPeer(network, hop, contact.address, AbortSignal.any([contact.signal, branch.signal]))
-      return await use(network)
+      const lost = new AbortController()
+      network.on('peer:disconnect', ({ publicKey }) => {
+        if (publicKey === hop.peer) lost.abort()
+      })
+      return await use(network).catch(async (error: unknown) => {
+        await pause(LOSS_NOTICED_MS, AbortSignal.any([contact.signal, lost.signal]))
+        throw lost.signal.aborted && !contact.signal.aborted ? new PeerLost(contact.address, error) : error
+      })
     } finally {
       await network.stop()
     }

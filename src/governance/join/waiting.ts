@@ -1,6 +1,7 @@
 /**
- * Lets an uninvited `join` wait until a validator admits its key to a closed network. The node repeats its attempt, and
- * knocks after each refusal. It only dials out, so it may be behind NAT, and the other node keeps nothing for it.
+ * Repeats the attempts of `join`. An uninvited node waits until a validator admits its key to a closed network, and knocks
+ * after each refusal. It only dials out, so it may be behind NAT, and the other node keeps nothing for it. Any node waits
+ * for a peer that has answered, and then restarts.
  */
 
 import type { PublicKey } from '../../base/model/index.ts'
@@ -10,6 +11,8 @@ import { NetworkError } from '../../network/index.ts'
 import { NotAdmitted } from '../../network/protocols/invitation.ts'
 
 const KNOCK_MS = 3000
+/** A link that breaks in every attempt is no restart, and waiting does not help. */
+const LOSSES_MAX = 5
 
 export interface Waiting {
   /** What the node calls itself in its knock. */
@@ -22,29 +25,48 @@ export interface Waiting {
   onUnreachable(words: string): void
 }
 
+/** The peer had accepted this node, and the connection has ended. */
+export class PeerLost extends NetworkError {
+  constructor(address: string, cause: unknown) {
+    super('unreachable', `the connection to ${address} was lost`, { cause })
+  }
+}
+
+interface Joiner {
+  key: PublicKey
+  /** Stores the key, before anybody is told of it. Null for an invited node, whose refusal is final. */
+  keep: (() => Promise<void>) | null
+  signal: AbortSignal
+}
+
 /**
- * Repeats `attempt` while it fails with `NotAdmitted`. A wrong address fails at once, but a peer that has answered before
- * may be restarting, and is waited for.
- *
- * @param keep stores the key, before anybody is told of it
+ * Repeats `attempt` while it fails with `NotAdmitted` or `PeerLost`. A wrong address fails at once, but a peer that has
+ * answered before may be restarting, and is waited for.
  */
 export async function waitForAdmission<T>(
-  attempt: (wasRefused: boolean) => Promise<T>,
-  { key, keep, signal }: { key: PublicKey; keep(): Promise<void>; signal: AbortSignal },
+  attempt: (isRepeated: boolean) => Promise<T>,
+  { key, keep, signal }: Joiner,
   waiting: Waiting
 ): Promise<T> {
   const endMs = performance.now() + waiting.forMs
+  let wasRefused = false
+  let losses = 0
   for (let last: 'refused' | 'unreachable' | null = null; ;) {
     try {
       return await attempt(last !== null)
     } catch (error) {
       signal.throwIfAborted()
-      if (error instanceof NotAdmitted) {
-        if (last === null) {
+      if (error instanceof NotAdmitted && keep !== null) {
+        if (!wasRefused) {
           await keep()
           waiting.onRefused(key, error.isListed)
         }
+        wasRefused = true
         last = 'refused'
+      } else if (error instanceof PeerLost) {
+        if (++losses > LOSSES_MAX) throw error
+        waiting.onUnreachable(error.message)
+        last = 'unreachable'
       } else if (last !== null && error instanceof NetworkError && errorCodeOf(error) === 'unreachable') {
         if (last === 'refused') waiting.onUnreachable(error.message)
         last = 'unreachable'
