@@ -254,6 +254,11 @@ export class Network {
     return knocks.list().filter(({ publicKey }) => admission.isRestricted(publicKey) && !scores.isBanned(publicKey))
   }
 
+  /** Unlike `waiting`, this includes a node that has been admitted since. */
+  hasKnocked(peer: PublicKey): boolean {
+    return this.#parts.knocks.list().some(({ publicKey }) => publicKey === peer)
+  }
+
   /** The relays of this node's links to validators, and the spare ones, as it reports them to its peers. */
   relayUses(): RelayUse[] {
     return this.#parts.relayReport.current ?? []

@@ -272,4 +272,6 @@ export interface NetworkOptions {
 export interface Refusal {
   by: 'us' | 'peer'
   code: string
+  /** Present if the refused node was a validator, and has been removed. */
+  isRemoval?: true
 }

@@ -19,12 +19,19 @@ export const RESTRICTED: HelloDecision = {
   reason: 'this node takes only validators and their guests: a validator can admit you with `hp-p2p peers admit`'
 }
 
+/** The same for a former validator, which has no other way to learn of it. Older releases know only this code. */
+export const REMOVED: HelloDecision = { ...RESTRICTED, reason: 'the validators have removed this node' }
+
 /** The reason in the goodbye to a connected peer that has become a stranger. All releases use these words. */
 export const NO_LONGER_ADMITTED = 'no longer on the list of this node'
 
 export function isRestricted({ options, members }: Rules, peer: PublicKey): boolean {
   if (!options.restrict || members.isValidator(peer)) return false
   return !options.observers.includes(peer) && options.node.isGuest?.(peer) !== true
+}
+
+export function refuseStranger({ options }: Rules, peer: PublicKey): HelloDecision {
+  return options.node.wasRemoved?.(peer) === true ? REMOVED : RESTRICTED
 }
 
 /** For the protocols that are open before hello. */

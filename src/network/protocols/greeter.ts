@@ -28,7 +28,7 @@ import {
 import { type Link, statusOf } from '../peers/link.ts'
 import { originOf } from '../peers/origin.ts'
 import type { Peers } from '../peers/peers.ts'
-import { helloForStranger, NO_LONGER_ADMITTED, RESTRICTED } from '../peers/restriction.ts'
+import { helloForStranger, NO_LONGER_ADMITTED, REMOVED, RESTRICTED, refuseStranger } from '../peers/restriction.ts'
 import { describeOutdated, newestOf, offerTo } from '../peers/versions.ts'
 import type { PeerScores } from '../scores.ts'
 import type { SelfInfo } from '../self-info.ts'
@@ -151,7 +151,8 @@ export class Greeter {
           link.clockOffsetMs = theirs.timeMs - Date.now()
           this.#parts.peers.notes.wireVersions.set(theirs.publicKey, newestOf(theirs))
           // Any other refusal would tell a stranger how its guesses about the network differ from the truth.
-          return isStranger ? RESTRICTED : this.#decide(ours, theirs, remoteOf(link.connection))
+          if (isStranger) return refuseStranger(this.#parts, publicKey)
+          return this.#decide(ours, theirs, remoteOf(link.connection))
         },
         deadline
       )
@@ -242,7 +243,12 @@ export class Greeter {
 
   #refused(publicKey: PublicKey, decision: HelloDecision, by: 'us' | 'peer'): void {
     const reason = decision.reason === '' ? decision.code : decision.reason
-    this.#parts.peers.notes.rememberRefusal(publicKey, { by, code: decision.code }, reason)
+    const isRemoval = decision.code === REMOVED.code && reason === REMOVED.reason
+    this.#parts.peers.notes.rememberRefusal(
+      publicKey,
+      { by, code: decision.code, ...(isRemoval && { isRemoval }) },
+      reason
+    )
     if (this.#parts.peers.notes.isNews(`${publicKey} ${by} ${reason}`)) {
       const peer = publicKey
       if (by === 'us') this.#parts.log.warn({ peer, reason }, `peer ${short(peer)} is refused; we tell it: ${reason}`)

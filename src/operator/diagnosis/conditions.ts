@@ -20,6 +20,7 @@ import { examineLost } from './ledgers.ts'
 import { examineLimits } from './limits.ts'
 import { examineLostFiles } from './lost-files.ts'
 import { examineMachine } from './machine.ts'
+import { examineCandidates, examineRemoval } from './membership.ts'
 import { explainIsolation, explainMissing } from './missing-peers.ts'
 import { examineNetwork } from './network.ts'
 import { examineProgram, listBrokenByFailures } from './program.ts'
@@ -39,12 +40,15 @@ export function runChecks(node: NodeView, status: NodeStatus, standstill = findS
   const peers = node.network.peers()
   const isolation = explainIsolation(peers, status.uptimeS)
   const chain = [...examineSync(status, standstill, isolation), ...examineChain(node)]
-  // Seen from an abandoned chain, the other checks would blame healthy validators.
+  // Seen from an abandoned chain, or after a removal, the other checks would blame healthy validators.
   if (node.engine.status.isAbandoned) return chain
+  const removal = examineRemoval(node, status)
+  if (removal !== null) return [removal]
   const checks = [
     ...chain,
     ...examineQuorum({ ...status, whyMissing: explainMissing(peers) }, describeOwnAbstention(node)[0]),
     ...examineMembers(node),
+    ...examineCandidates(node, status),
     ...examineSetup(node),
     ...examineNetwork(node, status),
     ...examineClock(peers, node.engine.status.isValidator, node.clock.correctionMs),

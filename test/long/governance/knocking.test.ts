@@ -3,7 +3,9 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, describe, expect, it } from 'vitest'
+import { pino } from 'pino'
+import { afterAll, describe, expect, it, vi } from 'vitest'
+import { prepareJoin } from '../../../src/governance/join/prepare.ts'
 import { adminRequest, type PeerRow } from '../../../src/operator/admin-api/index.ts'
 import { HAS_BROWSER, openPage } from '../../helpers/browser.ts'
 import { callCli, callJson } from '../../helpers/call-cli.ts'
@@ -72,15 +74,6 @@ describe('a closed network', { timeout: 400_000 }, () => {
     expect(ada.key).toBe(first.key)
   })
 
-  it('shows it in the console', needs('Chromium', HAS_BROWSER), async () => {
-    const { page, errors } = await openPage()
-    await page.goto((await callJson<{ url: string }>(['console', founder.dir])).url)
-    await page.getByRole('link', { name: 'Network' }).click()
-    await page.getByRole('row').filter({ hasText: ada.key }).getByText('ada', { exact: true }).waitFor()
-    expect(errors).toEqual([])
-    await page.close()
-  })
-
   it('admits nobody by a claimed name, or by the start of a key', async () => {
     for (const word of ['ada', ada.key.slice(0, 6), ada.key.slice(0, 16)])
       for (const command of [
@@ -90,6 +83,49 @@ describe('a closed network', { timeout: 400_000 }, () => {
       ])
         expect((await callCli(command)).code, command.join(' ')).not.toBe(0)
     expect(await callJson(['peers', 'guests', founder.dir])).toEqual([])
+  })
+
+  it('admits a node in the console, by its whole key', needs('Chromium', HAS_BROWSER), async () => {
+    const eve = await knock('eve', founder.ports.peerport, '--no-start')
+    const { page, errors } = await openPage({ viewport: { width: 1280, height: 800 } })
+    await page.goto((await callJson<{ url: string }>(['console', founder.dir])).url)
+    const notice = page.getByText('2 nodes wait to be admitted')
+    expect((await notice.boundingBox())?.y).toBeLessThan(750)
+    await page.getByRole('button', { name: 'Compare the key' }).click()
+    const [field, admit] = [
+      page.getByLabel('Key from the node'),
+      page.getByRole('button', { name: 'Admit as an observer' })
+    ]
+    await field.fill(eve.key.slice(0, -1) + (eve.key.endsWith('0') ? '1' : '0'))
+    await page.getByText('No waiting node has this key').waitFor()
+    expect(await admit.isDisabled()).toBe(true)
+    await field.fill(eve.key)
+    await admit.click()
+    expect(await eve.exited, eve.said()).toEqual([0, null])
+    expect(await callJson(['peers', 'guests', founder.dir])).toMatchObject([{ publicKey: eve.key }])
+    expect(errors).toEqual([])
+    await page.close()
+  })
+
+  it('is waited for if it restarts while an admitted node fetches the program', async () => {
+    let restart: Promise<void> | undefined
+    const onUnreachable = vi.fn()
+    const joined = await prepareJoin({
+      ...{ dir: join(base, 'fay'), address: `/ip4/${HOST}/tcp/${founder.ports.peerport}/ws`, network: null },
+      ...{ history: 'full' as const, config: {}, log: pino({ level: 'silent' }), signal: new AbortController().signal },
+      waiting: {
+        name: 'fay',
+        forMs: Number.POSITIVE_INFINITY,
+        onRefused: (key) => void succeed('peers', 'admit', founder.dir, key),
+        onUnreachable
+      },
+      onStep: () => {
+        restart ??= founder.kill().then(() => founder.start())
+      }
+    })
+    await restart
+    expect(onUnreachable).toHaveBeenCalledWith(expect.stringContaining('was lost'))
+    expect(joined.isClosed).toBe(true)
   })
 
   it('is waited for while it restarts', async () => {
@@ -143,5 +179,20 @@ describe('a closed network', { timeout: 400_000 }, () => {
 
     expect((await founder.status())?.quorum.validators).toBe(3)
     await succeed('unl', 'add', ada.dir, bob.dir, cy.key, '--wait')
+  })
+
+  it('tells a validator that it was removed while it was stopped', async () => {
+    await founder.stop()
+    const { userUrls } = await adminRequest(ada.dir, '/v1/status')
+    // The others refuse the removal until they have seen the newest validator vote.
+    await waitUntil('the removal', async () => {
+      await succeed('client', userUrls[0] as string, '--request', 'add 1')
+      return (await callCli(['unl', 'remove', ada.dir, bob.dir, cy.dir, founder.publicKey, '--wait'])).code === 0
+    })
+    await founder.start()
+    const { conditions } = await founder.waitFor('the news', (status) => status.conditions[0]?.code === 'removed')
+    expect(conditions).toHaveLength(1)
+    await succeed('peers', 'admit', ada.dir, founder.publicKey)
+    await founder.waitFor('its return', ({ role, sync }) => role === 'observer' && sync === 'synced')
   })
 })
