@@ -116,7 +116,14 @@ export class HotPocketClientError extends Error {
 }
 
 /** These codes are final outcomes. After any other, a signed request is in doubt, and its error gets a ticket. */
-const CERTAIN = new Set<ClientErrorCode>(['no_effect', 'wrong_clock', 'input_refused', 'unsupported', 'answer_dropped'])
+const CERTAIN = new Set<ClientErrorCode>([
+  'no_effect',
+  'wrong_clock',
+  'input_refused',
+  'contract_error',
+  'unsupported',
+  'answer_dropped'
+])
 
 export const isUncertain = (error: unknown): error is HotPocketClientError =>
   error instanceof HotPocketClientError && !CERTAIN.has(error.code)

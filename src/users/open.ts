@@ -5,6 +5,7 @@ import { measureSizedDisk } from '../base/system/disk-room.ts'
 import { contractPaths } from '../config/index.ts'
 import { type Engine, forPart, type NodeContext } from '../engine/api/engine.ts'
 import type { Governance } from '../governance/open.ts'
+import { hasGate } from '../governance/programs/gate-file.ts'
 import { ConfirmCalls } from './confirm/service/confirm-calls.ts'
 import { createSubscribeCalls } from './events/by-web-socket.ts'
 import { Events } from './events/service/events.ts'
@@ -15,6 +16,7 @@ import { RequestCalls, TimeCalls } from './index.ts'
 import type { IntegrationStore } from './integrations/store.ts'
 import { ContractReads, type ContractReadsOptions } from './reads/service/contract-reads.ts'
 import type { CutOff } from './reads/types.ts'
+import { Gate } from './requests/service/gate.ts'
 import { createSignedRequests } from './requests/service/index.ts'
 import { RefusalBudget } from './requests/service/refusal-budget.ts'
 import type { Requests } from './requests/types.ts'
@@ -49,15 +51,17 @@ export async function openUsers(options: UsersOptions): Promise<Users> {
   const gateway = new Gateway(options)
   const proofs = new OutputProofs(forPart(options, 'proofs'))
   const events = await Events.open(forPart(options, 'events'))
+  const reads = new ContractReads(forPart(options, 'reads'))
+  const { bin, hist } = contractPaths(config.dir)
+  const gate = new Gate({ isOn: () => hasGate(bin), reads })
   const budget = new RefusalBudget({
     bytesPerDay: config.users.refusedBytesPerDay,
     isIntegration: (user) => options.integrations.list().some(({ publicKey }) => publicKey === user),
     // The first write of an unmodified program's client may be a large file, and that client cannot send another first.
     refusesHuge: () => config.network.restrict && !options.isAdapted()
   })
-  const signed = createSignedRequests({ ...forPart(options, 'requests'), gateway, budget })
+  const signed = createSignedRequests({ ...forPart(options, 'requests'), gateway, budget, gate })
   const { requests, results } = signed
-  const reads = new ContractReads(forPart(options, 'reads'))
   engine.attachUsers({
     settled(settlement, answers, outputs) {
       proofs.settled(outputs)
@@ -75,7 +79,6 @@ export async function openUsers(options: UsersOptions): Promise<Users> {
   const hotPocket = await prepareHpPort({ ...forPart(options, 'users'), proofs, reads })
   const subscriptions = events.serve(reads)
   const confirmCalls = new ConfirmCalls({ ...forPart(options, 'reads'), reads, events })
-  const { hist } = contractPaths(config.dir)
   const spool = { folder: hist, spareBytes: () => spareBytes(hist, config.dir) }
   const http = createHttpService({ ...forPart(options, 'users'), requests, reads, subscriptions, spool })
   const webhooks = await Webhooks.open({

@@ -108,6 +108,14 @@ describe('the test harness for Node.js', () => {
     expect([network.time, network.events]).toEqual([31 * 86_400, [{ topic: 'overdue', value: '7' }]])
   })
 
+  it('asks the gate, and lets what follows an admitted request pass', async () => {
+    const source = `import { serve } from './hp-contract.mjs'
+      serve(({ text }) => text, { gate: ({ text }) => text === 'join' })`
+    const alice = (await startNetwork(write('bin/gate.mjs', source))).user('alice')
+    const answers = ['early', 'join', 'post'].map((text) => alice.request(text).catch(({ message }) => message))
+    expect(await Promise.all(answers)).toEqual(['you may not send this request', 'join', 'post'])
+  })
+
   it("gives a file's content", async () => {
     const source = `import { randomBytes } from 'node:crypto'
       import { FileAnswer, serve } from './hp-contract.mjs'
@@ -284,6 +292,6 @@ serve((request, ledger) => request.text === 'count' ? ledger.state.get('runs') :
 
 it('the test harness for Python passes its tests', needsLanguage('python'), () => {
   const { status, stderr } = spawnSync('python3', ['-B', '-m', 'unittest', 'bin/test_harness.py'], { cwd: project })
-  expect(String(stderr)).toMatch(/Ran 19 tests.*OK/s)
+  expect(String(stderr)).toMatch(/Ran 20 tests.*OK/s)
   expect(status).toBe(0)
 })

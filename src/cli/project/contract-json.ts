@@ -68,6 +68,8 @@ export interface ContractJson extends Record<string, unknown> {
    * any text. The list also applies to past events.
    */
   publicevents?: string[]
+  /** With true, a node asks the option `gate` of `serve` before a stranger's request enters a ledger. */
+  gate?: boolean
   env?: string[]
   adapter?: AdapterChoice
   /** An object with the adapter's options. */
@@ -116,6 +118,7 @@ const KEYS = new Map<string, Read>([
   ],
   ['unsignedinputs', CONFIG_KEYS.unsignedinputs.read],
   ['publicevents', readPublicEvents],
+  ['gate', accept('true or false', (value) => typeof value === 'boolean')],
   ['adapteroptions', readAdapterOptions],
   ['data', readDataPaths],
   ...[...SETTING_KEYS].map(([key, { read }]): [string, Read] => [key, read]),

@@ -3,6 +3,7 @@ import { writeFile } from 'node:fs/promises'
 import { join, posix } from 'node:path'
 import { makeDirs } from '../../base/util/files.ts'
 import { describeFile } from '../../governance/programs/files.ts'
+import { GATE_FILE } from '../../governance/programs/gate-file.ts'
 import { INCLUDED_FILE } from '../../governance/programs/left-out.ts'
 import type { Listing } from '../../governance/programs/listing.ts'
 import { PUBLIC_EVENTS_FILE } from '../../governance/programs/public-events.ts'
@@ -12,14 +13,16 @@ interface Lists {
   /** The hidden entries that a node may hand out. */
   included: string[]
   publicEvents: string[] | undefined
+  gate?: boolean | undefined
 }
 
 export async function withListFiles(
   own: Listing,
-  { included, publicEvents }: Lists,
+  { included, publicEvents, gate }: Lists,
   workDir: string
 ): Promise<Listing> {
-  const listing = included.length === 0 ? own : await withFile(own, INCLUDED_FILE, included, workDir)
+  let listing = included.length === 0 ? own : await withFile(own, INCLUDED_FILE, included, workDir)
+  if (gate) listing = await withFile(listing, GATE_FILE, [], workDir)
   // An empty list is written too, so that no file of that name in bin/ can publish more than contract.json says.
   return publicEvents === undefined ? listing : await withFile(listing, PUBLIC_EVENTS_FILE, publicEvents, workDir)
 }

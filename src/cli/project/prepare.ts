@@ -252,7 +252,11 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
   if (json.env?.length && options.target) notes.push('every operator and every peer can read "env" of contract.json')
   const included = await findIncluded(output, json.include ?? [])
   const own = await list(join(output, 'bin'), [output, root, folder], options.signal, included)
-  const listing = await withListFiles(own, { included, publicEvents: json.publicevents }, options.workDir)
+  const listing = await withListFiles(
+    own,
+    { included, publicEvents: json.publicevents, gate: json.gate },
+    options.workDir
+  )
   const written = {
     binary: json.binary,
     args: json.binargs,

@@ -328,6 +328,7 @@ export class SignedBatch {
         `the request expired without effect, because ${lag}: set the clock, or tell the operators if it is right`
       )
     }
+    if (status === 'refused' && code === 'contract_error') return fail(code, reason)
     if (status === 'refused' && code === 'not_updated') return fail('unsupported', reason)
     if (status === 'refused') return fail('input_refused', `the node refused the request: ${reason}`)
     if (status === 'not_executed') {

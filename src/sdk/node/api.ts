@@ -181,6 +181,11 @@ export interface ServeOptions {
    */
   jobs?: Record<string, (job: Job, ledger: Ledger) => unknown>
   /**
+   * Returns true to let a stranger's request enter a ledger. It needs `"gate": true` in contract.json, and runs like a
+   * read, on the user's node alone. So the handler must check again. For an upload, `mayUpload` is asked next.
+   */
+  gate?: (request: Request, ledger: Ledger) => boolean | Promise<boolean>
+  /**
    * Returns true to allow an upload, or `'sealed'` to allow only an encrypted file. It is asked before the first byte is
    * stored, and again before the handler gets the message with the whole file. Without it, the contract takes no uploads.
    */

@@ -10,7 +10,15 @@
  *
  * one-shot.ts, resident.ts and the test harness supply the inputs and deliver the outputs.
  */
-import { type Handler, type Ledger, limits, Refusal, type ServeOptions, type UploadedFile } from './api.ts'
+import {
+  type Handler,
+  type Ledger,
+  limits,
+  Refusal,
+  type Request,
+  type ServeOptions,
+  type UploadedFile
+} from './api.ts'
 import { fs, loadBuiltin } from './builtins.ts'
 import type { Cache } from './cache.ts'
 import { Transaction } from './database.ts'
@@ -21,6 +29,7 @@ import { FileDisk } from './file-disk.ts'
 import { encodeFileOfRead, openPartQuestion } from './file-parts.ts'
 import { FileStore } from './files.ts'
 import { encode, type Message, splitMessages } from './framing.ts'
+import { NOT_ADMITTED, openGateQuestion, verdictOf } from './gate.ts'
 import { Jobs } from './jobs.ts'
 import { running } from './ledger-secrets.ts'
 import { ANNOUNCE, Announcements } from './lists/announcements.ts'
@@ -293,7 +302,10 @@ export class Execution {
     const readOnly = this.#readOnly
     const isRaw = this.#isRaw
     const [question, input] = readOnly && !isRaw ? openPartQuestion(given) : [null, given]
-    const whole = (): Message[] => [{ id: question?.id ?? '-', payload: isRaw ? input : input.replace(/\n$/, '') }]
+    const atGate = readOnly && !isRaw ? openGateQuestion(given) : null
+    const whole = (): Message[] => [
+      atGate ?? { id: question?.id ?? '-', payload: isRaw ? input : input.replace(/\n$/, '') }
+    ]
     let count = 0
     for (const { id, payload, quote = '', lineEnd } of isRaw || readOnly ? whole() : splitMessages(input)) {
       let checkUse = (): void => {}
@@ -301,6 +313,7 @@ export class Execution {
         const stopped = obstacle ?? marks.request(user, place, count)
         if (++count > limits.userMessages) throw new Refusal('too many messages in one ledger')
         if (stopped !== undefined) throw new Refusal(stopped)
+        if (atGate !== null) return verdictOf(() => this.#judge(user, payload))
         if (!readOnly && !isRaw && payload?.startsWith(UPLOAD_MARK)) return this.#serveUpload(user, payload)
         const [request, check] = requestOf(user, payload, readOnly)
         checkUse = check
@@ -322,19 +335,35 @@ export class Execution {
     }
   }
 
+  /** Rejects with a Refusal if the message may not enter a ledger. */
+  #judge(user: string, payload: string | null): Promise<unknown> {
+    if (payload?.startsWith(UPLOAD_MARK)) return this.#serveUpload(user, payload)
+    return this.#askGate(requestOf(user, payload, false)[0])
+  }
+
+  async #askGate(request: Request): Promise<void> {
+    const { gate = () => true } = this.#contract
+    const consent: unknown = await gate(request, this.#ledger)
+    if (consent instanceof Error) throw consent
+    if (!consent) throw new Refusal(NOT_ADMITTED)
+  }
+
+  /** In a read, this only judges the step. */
   #serveUpload(user: string, payload: string): Promise<unknown> {
     const { mayUpload, handle } = this.#contract
     if (mayUpload === undefined)
       throw new Refusal('this contract takes no uploads: give `serve` the option `mayUpload`')
     const withFile = (call: typeof mayUpload | Handler) => async (message: string, file: UploadedFile) => {
       const [request, checkUse] = requestOf(user, message, false)
-      const result = await call(Object.assign(request, { file }), this.#ledger)
+      const upload = Object.assign(request, { file })
+      if (this.#readOnly) await this.#askGate(upload)
+      const result = await call(upload, this.#ledger)
       // A returned error refuses, as it does from any handler. It must not pass for the consent of `mayUpload`.
       if (result instanceof Error) throw result
       checkUse()
       return result
     }
-    return this.#uploads.serve(user, payload, withFile(mayUpload), withFile(handle))
+    return this.#uploads.serve(user, payload, withFile(mayUpload), this.#readOnly ? null : withFile(handle))
   }
 
   /** Runs one request, and undoes its effects if `work` or `finish` fails. `what` names it in the log. */

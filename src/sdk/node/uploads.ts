@@ -54,8 +54,12 @@ export class Uploads {
     this.time = time
   }
 
-  /** Returns the step's answer. Every step but `end` may be repeated. */
-  async serve(user: string, payload: string, mayUpload: Call, handle: Call): Promise<unknown> {
+  /**
+   * Returns the step's answer. Every step but `end` may be repeated.
+   *
+   * @param handle null if the step is only to be judged, for the gate
+   */
+  async serve(user: string, payload: string, mayUpload: Call, handle: Call | null): Promise<unknown> {
     const [head, key, step, digits] = STEP.exec(payload.slice(UPLOAD_MARK.length)) ?? []
     if (head === undefined) throw new Refusal('malformed upload')
     const number = Number(digits)
@@ -80,16 +84,18 @@ export class Uploads {
         throw new Refusal("a file's name must be text of at most 1,024 bytes, and its type ASCII of at most 255")
       if (number > limits.fileBytes) throw new Refusal(`a file may have at most ${limits.fileBytes} bytes`)
       const terms = await admit(body.slice(about.length), { id, name, type, size: number })
+      if (handle === null) return null
       const upload = { hash: sha256(''), id, name, received: 0, ...terms, size: number, time: this.time, type, user }
       this.#save([...this.#makeRoom(others, upload), upload])
       return answerToBegin(upload)
     }
-    if (step === 'cancel') {
+    if (step === 'cancel' && handle !== null) {
       if (known !== undefined) this.#save(this.#drop(all, [known]))
       return null
     }
     if (known === undefined)
       throw new Refusal('this upload has ended, or has rested for too long: upload the file again')
+    if (handle === null) return null
     if (step === 'piece') return { received: this.#append(known, others, number, Buffer.from(body, 'latin1')) }
     if (known.received < known.size) throw new Refusal('the file is not complete')
     if ((await admit(body, known)).sealed && !known.sealed)

@@ -12,6 +12,7 @@ from .error_log import _describe_request, _log_error
 from .file_answer import FileAnswer, _encode_file_of_read, _open_part_question
 from .files import Files, _FileDisk
 from .framing import _encode, _encode_event, _encode_private_event, _split_messages
+from .gate import _open_gate_question
 from .jobs import Job, _Jobs, _Scheduled
 from .limits import Limits, Refusal
 from .lines import _Channel, _DescriptorLine
@@ -268,17 +269,42 @@ class Ledger:
         _log_error(what if isinstance(what, str) else what(), self.hash)
         return Refusal("the contract failed on this request")
 
-    def _serve_user(self, user: str, place: int, data: bytes, handle: Callable, may_upload: Callable | None, obstacle: str | None) -> None:
+    def _serve_user(self, user: str, place: int, data: bytes, handle: Callable, may_upload: Callable | None, gate: Callable | None, obstacle: str | None) -> None:
         """`obstacle` says why none of the messages may run."""
 
         def call(function: Callable, message: bytes, file: dict | None = None) -> object:
-            request = _request_of(user, message, self._read_only)
+            request = _request_of(user, message, self._read_only and not at_gate)
             request.file = file
             value = _refuse_coroutine(function(request, self))
             if isinstance(value, Exception):
                 raise value
             request._check_use()
             return value
+
+        def ask_gate(message: bytes, file: dict | None = None) -> None:
+            if gate and not call(gate, message, file):
+                raise Refusal("you may not send this request")
+
+        def ask_upload(message: bytes, file: dict) -> object:
+            if at_gate:
+                ask_gate(message, file)
+            return may_upload and call(may_upload, message, file)
+
+        def serve_upload(step: bytes) -> object:
+            if may_upload is None:
+                raise Refusal("this contract takes no uploads: give `serve` the option `may_upload`")
+            return self._uploads.serve(user, step, ask_upload, None if at_gate else lambda *both: call(handle, *both))
+
+        def judge(message: bytes) -> bool | str:
+            """Only a deliberate refusal becomes text. Any other error is no verdict, and leaves the request to the handler."""
+            try:
+                if message.startswith(_UPLOAD_MARK):
+                    serve_upload(message)
+                else:
+                    ask_gate(message)
+            except Refusal as refusal:
+                return str(refusal)
+            return True
 
         def answer() -> None:
             if reason := obstacle or self._marks.request(user, place, count - 1):
@@ -287,12 +313,13 @@ class Ledger:
                 raise Refusal("too many messages in one ledger")
             if payload is None:
                 raise Refusal("malformed frame")
-            if self._read_only or self._raw or not payload.startswith(_UPLOAD_MARK):
+            value: object
+            if at_gate:
+                value = judge(payload)
+            elif self._read_only or self._raw or not payload.startswith(_UPLOAD_MARK):
                 value = call(handle, payload)
-            elif may_upload is None:
-                raise Refusal("this contract takes no uploads: give `serve` the option `may_upload`")
             else:
-                value = self._uploads.serve(user, payload, lambda *both: call(may_upload, *both), lambda *both: call(handle, *both))
+                value = serve_upload(payload)
             if isinstance(value, FileAnswer) and gives_files:
                 encoded = _encode_file_of_read(value, question)
             elif question:
@@ -308,8 +335,11 @@ class Ledger:
 
         gives_files = self._read_only and not self._raw
         question, data = _open_part_question(data) if gives_files else (None, data)
+        at_gate = _open_gate_question(data) if gives_files and not question else None
         messages = _split_messages(data)
-        if self._raw or self._read_only:
+        if at_gate:
+            messages = iter([at_gate])
+        elif self._raw or self._read_only:
             messages = iter([(question[0] if question else b"-", data[:-1] if data.endswith(b"\n") and not self._raw else data, b"")])
         for count, (request_id, payload, quote) in zip(range(1, Limits.user_messages + 2), messages):
             if refusal := self._transact(describe, answer):

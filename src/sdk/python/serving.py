@@ -35,13 +35,14 @@ def _execute(
     migrations: Sequence,
     may_upload: Callable | None = None,
     jobs: Mapping[str, Callable] | None = None,
+    gate: Callable | None = None,
 ) -> None:
     """Serves all requests and saves the state."""
     ledger._jobs.functions = dict(jobs or {})
     if not ledger._read_only:
         _prepare_migrations(migrations)
     if not ledger._migrate(migrations):
-        handle = _refuse_unmigrated
+        handle, gate = _refuse_unmigrated, None
     # A program without migrations does not read their count.
     warnings = [] if ledger._read_only else _check_migrations(migrations, ledger._cache.migrations if migrations else None)
     users = ledger._all_users
@@ -50,7 +51,7 @@ def _execute(
     may_serve = ledger._read_only or ledger._run_jobs(next(iter(inputs), 0), ticks, len(inputs) > bool(ticks), bool(on_ledger))
     for place, data in inputs.items():
         if users[place] != _CLOCK:
-            ledger._serve_user(users[place], place, data, handle, may_upload, None if may_serve else _BEHIND_JOBS)
+            ledger._serve_user(users[place], place, data, handle, may_upload, gate, None if may_serve else _BEHIND_JOBS)
     ledger._marks.end_requests(not ledger._read_only and bool(inputs))
     if not ledger._read_only:
         if on_ledger and (refusal := ledger._transact("on_ledger", lambda: _refuse_coroutine(on_ledger(ledger)))):
@@ -124,6 +125,7 @@ def serve(
     raw: bool = False,
     on_ledger: Callable[[Ledger], object] | None = None,
     migrations: Sequence[str | Callable[[Ledger], object]] = (),
+    gate: Callable[[Request, Ledger], bool] | None = None,
     may_upload: Callable[[Request, Ledger], bool | str] | None = None,
     jobs: Mapping[str, Callable[[Job, Ledger], object]] | None = None,
 ) -> None:
@@ -137,6 +139,9 @@ def serve(
 
     `migrations` are SQL scripts or functions that set up or change your data. Each runs once, before the requests of the
     first ledger whose program lists it. Add new ones at the end, and never remove one. If one fails, the whole ledger fails.
+
+    `gate(request, ledger)` returns True to let a stranger's request enter a ledger. It needs `"gate": true` in contract.json, and
+    runs like a read, on the user's node alone. So the handler must check again. For an upload, `may_upload` is asked next.
 
     `may_upload(request, ledger)` returns True to allow an upload. It is asked before the first byte is stored, and again
     before the handler gets the message with the whole file. Without it, the contract takes no uploads.
@@ -155,7 +160,7 @@ def serve(
 
     def execute(ledger: Ledger, input_of: Callable[[str], bytes], is_watched: bool = True) -> None:
         ledger._marks.watch(is_watched)
-        _execute(ledger, input_of, handle, on_ledger, migrations, may_upload, jobs)
+        _execute(ledger, input_of, handle, on_ledger, migrations, may_upload, jobs, gate)
         ledger._marks.watch(False)
 
     if "resident" in given:

@@ -37,8 +37,8 @@ class _Uploads:
     def __init__(self, disk: _FileDisk, files: Files, time: int) -> None:
         self._disk, self._files, self._time = disk, files, time
 
-    def serve(self, user: str, payload: bytes, may_upload: Callable[[bytes, dict], object], handle: Callable[[bytes, dict], object]) -> object:
-        """Returns the step's answer. Every step but `end` may be repeated."""
+    def serve(self, user: str, payload: bytes, may_upload: Callable[[bytes, dict], object], handle: Callable[[bytes, dict], object] | None) -> object:
+        """Returns the step's answer. Every step but `end` may be repeated. Without `handle`, it is only judged, for the gate."""
         head = re.match(_UPLOAD_MARK + rb"([0-9a-f]{32}) (begin|piece|end|cancel) (\d{1,15})\n", payload)
         if not head:
             raise Refusal("malformed upload")
@@ -71,14 +71,18 @@ class _Uploads:
             upload = {"id": file_id, "name": about[1].decode(), "type": about[2].decode(), "size": number}
             upload.update(hash=_sha256(b""), received=0, time=self._time, user=user)
             upload.update(admit(body[about.end() :], upload))
+            if handle is None:
+                return None
             self._save([*self._make_room(others, user, number), upload])
             return _answer_to_begin(upload)
-        if step == b"cancel":
+        if step == b"cancel" and handle is not None:
             if known:
                 self._save(self._drop(everything, [known]))
             return None
         if not known:
             raise Refusal("this upload has ended, or has rested for too long: upload the file again")
+        if handle is None:
+            return None
         if step == b"piece":
             return {"received": self._append(known, others, number, body)}
         if known["received"] < known["size"]:

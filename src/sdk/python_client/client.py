@@ -352,6 +352,8 @@ class Client:
             if effect == "none" or code == "answers_dropped":
                 raise ClientError("no_effect" if effect == "none" else "answer_dropped", reason)
             may_run = could_run or effect != "refused"
+            if code == "contract_error" and not may_run:
+                raise ClientError(code, reason)
             if is_resumed and (code in ("forgotten", "answers_missing") or not _is_transient(reply.status)):
                 dead_ends.add(node)
                 raise _Retry(ClientError("unknown_outcome", f"{node.url} cannot tell the outcome: {reason}"), False)

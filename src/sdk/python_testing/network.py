@@ -193,11 +193,15 @@ class Network:
             self._run_jobs()
         raw = self._program.parts["raw"]
         inputs: dict[str, bytes] = {}
+        answers: dict[tuple[str, bytes], object] = {}
         for index, (user, message) in enumerate(requests):
             data = _bytes_of(message)
+            if user.key not in inputs and (refusal := self._ask_gate(user.key, data)):
+                answers[user.key, b"%d" % index] = refusal
+                continue
             escaped = data.replace(b"\\", b"\\\\").replace(b"\n", b"\\n").replace(b"\x1e", b"\\s")
             inputs[user.key] = inputs.get(user.key, b"") + (data if raw else b"\x1e%d request %s\n" % (index, escaped))
-        outputs, answers = self._run_ledger(inputs, {}), {}
+        outputs = self._run_ledger(inputs, {})
         for key, user in self._users.items():
             for request_id, value in _parse_answers(outputs[key], raw):
                 answers[key, request_id] = value
@@ -205,6 +209,13 @@ class Network:
                     user.messages.append(value)
         missing = None if raw else Refused("the contract gave no answer: the ledger was over its limits")
         return [answers.get((user.key, b"-" if raw else b"%d" % index), missing) for index, (user, _) in enumerate(requests)]
+
+    def _ask_gate(self, key: str, data: bytes) -> Refused | None:
+        """Asks the gate as a node does to which every user is new."""
+        if self._program.parts["raw"] or not self._program.parts["gate"]:
+            return None
+        output = self._read(key, b"\x1e%s gate message %s" % (b"0" * 32, data), {})
+        return next((Refused(verdict) for _, verdict in _parse_answers(output, False) if isinstance(verdict, str)), None)
 
     def inspect(self, look: Callable[..., object]) -> object:
         """Calls `look(ledger)` with a ledger that cannot write, and returns its result. Use it to check the state."""

@@ -18,8 +18,8 @@ _served: dict[Path, dict] = {}
 _loading: list[Path] = []
 
 
-def _serve(handle: Callable, *, raw: bool = False, on_ledger: Callable | None = None, migrations: Sequence[str | Callable] = (), may_upload: Callable | None = None, jobs: dict | None = None) -> None:
-    _served[_loading[-1]] = {"handle": handle, "raw": raw, "on_ledger": on_ledger, "migrations": migrations, "may_upload": may_upload, "jobs": jobs}
+def _serve(handle: Callable, *, raw: bool = False, on_ledger: Callable | None = None, migrations: Sequence[str | Callable] = (), may_upload: Callable | None = None, jobs: dict | None = None, gate: Callable | None = None) -> None:
+    _served[_loading[-1]] = {"handle": handle, "raw": raw, "on_ledger": on_ledger, "migrations": migrations, "may_upload": may_upload, "jobs": jobs, "gate": gate}
     # The library finds the source of the list by the call stack, and only this call has the contract in it.
     sys.modules["hp_contract"]._list_steps(migrations).describe()
 
@@ -64,7 +64,9 @@ class _Program:
         """Runs one ledger or read in the current folder. Returns each user's output, and the events."""
         parts = {**self.parts, **instead}
         ledger = self.library.Ledger(facts, users, self.library._Tree(), line, parts["raw"])
-        self.library._execute(ledger, lambda user: inputs.get(user, b""), parts["handle"], parts["on_ledger"], parts["migrations"], parts["may_upload"], parts["jobs"])
+        # A project may still have the library of release 0.13, which knows no gate.
+        gate = [parts["gate"]] if parts["gate"] else []
+        self.library._execute(ledger, lambda user: inputs.get(user, b""), parts["handle"], parts["on_ledger"], parts["migrations"], parts["may_upload"], parts["jobs"], *gate)
         # A refusal is the deliberate way to undo `on_ledger`, and has another text.
         if ledger._on_ledger_failure == "the contract failed on this request":
             self.has_on_ledger_failed = True

@@ -191,7 +191,30 @@ export class SimulatedNetwork implements TestNetwork {
     const hasSchedule = [...this.#state.keys()].some((path) => path.startsWith('hp-jobs'))
     const first = hasSchedule ? await findFirst() : undefined
     if (first !== undefined && first.due <= this.time) await this.#runJobs()
-    return await this.#runLedger(inputs)
+    const refusals = await this.#askGate(inputs)
+    const answers = await this.#runLedger(inputs)
+    for (const [key, refusal] of refusals) answers.set(key, [refusal, ...(answers.get(key) ?? [])])
+    return answers
+  }
+
+  /** Asks the gate as a node does to which every user is new, and takes the refused requests out of `inputs`. */
+  async #askGate(inputs: Map<string, string>): Promise<[string, Answer][]> {
+    const { gate, raw } = this.#program.parts
+    const refusals: [string, Answer][] = []
+    if (gate === undefined || raw === true) return refusals
+    for (const [key, input] of [...inputs]) {
+      const frames = input.split(/(?<=\n)/)
+      for (const frame of [...frames]) {
+        const output = await this.#runRead(key, `\x1e${'0'.repeat(32)} gate input ${frame}`, this.#factsOf(0))
+        const [verdict] = parseAnswers(output, false)
+        if (verdict === undefined || verdict.isError || verdict.value === true) break
+        refusals.push([key, { id: frame.slice(1, frame.indexOf(' ')), value: verdict.value, isError: true }])
+        frames.shift()
+      }
+      if (frames.length > 0) inputs.set(key, frames.join(''))
+      else inputs.delete(key)
+    }
+    return refusals
   }
 
   async advanceToJob(name: string): Promise<void> {
@@ -272,11 +295,7 @@ export class SimulatedNetwork implements TestNetwork {
   #read(key: string, input: string, instead?: Partial<Parts>): Promise<string> {
     return inTurn(async () => {
       this.running = 0
-      const run = async (facts: Facts): Promise<string> => {
-        const job = { facts: { ...facts, readonly: true }, users: [key], inputOf: () => input, line: null }
-        const outputs = await inFolders(this.#program, this.#state, 1, () => this.#program.execute(job, instead))
-        return outputs.get(key) ?? ''
-      }
+      const run = (facts: Facts) => this.#runRead(key, input, facts, instead)
       const output = await run(this.#factsOf(0))
       if (this.#repeatsReads && instead === undefined) {
         const elsewhere = { ...this.#factsOf(0), pubkey: this.validators[1]?.key ?? hashOf('validator 1') }
@@ -284,6 +303,12 @@ export class SimulatedNetwork implements TestNetwork {
       }
       return output
     })
+  }
+
+  async #runRead(key: string, input: string, facts: Facts, instead?: Partial<Parts>): Promise<string> {
+    const job = { facts: { ...facts, readonly: true }, users: [key], inputOf: () => input, line: null }
+    const outputs = await inFolders(this.#program, this.#state, 1, () => this.#program.execute(job, instead))
+    return outputs.get(key) ?? ''
   }
 
   /** A ledger that fails changes nothing. */

@@ -14,10 +14,10 @@
  * Store a member's `id` in your own data, because the key changes after a lost device.
  */
 import { createPublicKey, verify } from 'node:crypto'
-import { type Ledger, Refusal } from 'hp-p2p/contract'
+import { type Ledger, Refusal, type Request } from 'hp-p2p/contract'
 import * as v from 'valibot'
 import { built, type Link } from './built.ts'
-import { call, text } from './calls.ts'
+import { call, dispatch, text } from './calls.ts'
 import { hasRole, ROLE_NAMES, ROLES, type Role } from './roles.ts'
 
 const LINK_SECONDS = 7 * 86_400
@@ -175,6 +175,24 @@ function hasSigned(signer: string, text: string, signature: string): boolean {
   return verify(null, Buffer.from(text), key, Buffer.from(signature, 'hex'))
 }
 
+const Join = v.object({ link: Key, signature: Signature, name: v.optional(Name) })
+
+/** The link has signed the user's key, and that key has signed this request. So nobody can enrol another's key. */
+function checkJoin({ link, signature }: v.InferOutput<typeof Join>, ledger: Ledger, { user }: Request) {
+  const opened = openLink(ledger, link)
+  if (!hasSigned(link, `join ${user}`, signature)) throw new Refusal('This link is damaged. Copy it again.')
+  return opened
+}
+
+const checkInvitation = dispatch({ join: call(Join, checkJoin) })
+
+/** The gate: only members and holders of a link get requests into the history. Each call must still `authorize`. */
+export function admitMembers(request: Request, ledger: Ledger): true {
+  if (request.text.startsWith('join ')) checkInvitation(request, ledger)
+  else authorize(ledger, request.user, ROLES[0])
+  return true
+}
+
 export const memberCalls = {
   session: call(v.undefined(), (_, ledger, { user }) => {
     const me = findMember(ledger, user)
@@ -194,11 +212,9 @@ export const memberCalls = {
     return { organization, name: member?.name ?? null }
   }),
 
-  // The link has signed the user's key, and that key has signed this request. So nobody can enrol another's key.
-  join: call(v.object({ link: Key, signature: Signature, name: v.optional(Name) }), (input, ledger, { user }) => {
-    const { organization, member } = openLink(ledger, input.link)
-    if (!hasSigned(input.link, `join ${user}`, input.signature))
-      throw new Refusal('This link is damaged. Copy it again.')
+  join: call(Join, (input, ledger, request) => {
+    const { user } = request
+    const { organization, member } = checkJoin(input, ledger, request)
     const account = member ?? addMember(ledger, organization, input.name ?? ROLE_NAMES.admin, 'admin')
     if (member === undefined) claim(ledger, 'admin-link', input.link, account.id)
     claim(ledger, 'key', user, account.id)

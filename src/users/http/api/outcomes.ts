@@ -16,6 +16,7 @@ const STATUS_OF_REFUSAL: Record<string, number> = {
   bad_signature: 401,
   too_large: 413,
   key_reused: 422,
+  contract_error: 422,
   too_many: 429
 }
 const STATUS_OF_READ = { off: 501, busy: 503, unavailable: 503, failed: 502 }

@@ -1,14 +1,17 @@
-/** Applies the `RefusalBudget` to both kinds of input: batches of signed requests, and unsigned inputs. */
+/** Applies the `RefusalBudget` to batches of signed requests and to unsigned inputs, and the program's `Gate` to batches. */
 
 import { decodeRequestBatch, REQUEST_BATCH } from '../../../base/codec/request-batch.ts'
 import type { PublicKey } from '../../../base/model/index.ts'
 import type { InputsResult } from '../../../engine/api/data.ts'
 import type { Engine } from '../../../engine/api/engine.ts'
 import { judgeAnswer } from '../../server/recent-calls.ts'
-import type { Outcome, Submission } from '../types.ts'
+import type { Outcome, Requests, Submission } from '../types.ts'
+import type { Gate } from './gate.ts'
 import type { RefusalBudget, Settle, Verdict } from './refusal-budget.ts'
 
 const NOT_STORED: Verdict = { kind: 'not-stored' }
+
+const messagesOf = (batch: Uint8Array): Uint8Array[] => decodeRequestBatch(batch).messages
 
 function verdictOf(outcome: Outcome): Verdict {
   if (outcome.status === 'answered') {
@@ -24,22 +27,36 @@ function verdictOf(outcome: Outcome): Verdict {
   return { kind: outcome.code === 'answers_dropped' ? 'accepted' : 'refused', seq: outcome.seq, answerBytes: 0 }
 }
 
-/** The budget is asked only about a new batch with a valid signature, so resends and forgeries change nothing in it. */
-export async function submitWithin(
-  budget: RefusalBudget,
+/**
+ * Gate and budget are asked only about a new batch with a valid signature, so a resend always gets its recorded answers.
+ * The intake cannot wait for the gate. It therefore turns such a batch away, which is submitted again once it has passed.
+ *
+ * @param verifying verifies signatures ahead, and may hold a batch back for that
+ * @param direct takes a batch at once
+ */
+export async function submitChecked(
+  { budget, gate }: { budget: RefusalBudget; gate: Pick<Gate, 'isOn' | 'pass'> },
   submission: Submission,
-  submit: (submission: Submission) => Promise<Outcome>
+  verifying: Requests,
+  direct: Requests
 ): Promise<Outcome> {
   const { user, origin: address, isOneTime, content } = submission
+  const applicant = { user, address, isOneTime, bytes: content.length, messages: () => messagesOf(content) }
   let settle: Settle | undefined
-  const admit: Submission['admit'] = () => {
-    const messages = () => decodeRequestBatch(content).messages
-    const admission = budget.admit({ user, address, isOneTime, bytes: content.length, messages })
+  let gated: Promise<Outcome> | undefined
+  const askBudget: Submission['admit'] = () => {
+    const admission = budget.admit(applicant)
     if (typeof admission !== 'function') return admission
     settle = admission
     return null
   }
-  const outcome = await submit({ ...submission, admit })
+  const admit: Submission['admit'] = () => {
+    if (!budget.isStranger(applicant) || !gate.isOn) return askBudget()
+    gated = gate.pass(submission, () => direct.submit({ ...submission, isVerified: true, admit: askBudget }))
+    return { code: 'busy', reason: 'the gate is being asked' }
+  }
+  const first = await verifying.submit({ ...submission, admit })
+  const outcome = gated === undefined ? first : await gated
   settle?.(verdictOf(outcome))
   return outcome
 }

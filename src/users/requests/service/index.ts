@@ -7,7 +7,8 @@ import { messageOf } from '../../../base/util/thrown.ts'
 import type { Engine, LedgerListener, UserLayer } from '../../../engine/api/engine.ts'
 import { judgeAnswer, type RecentCalls } from '../../server/recent-calls.ts'
 import type { Outcome, Requests, Submission } from '../types.ts'
-import { BudgetedInputs, submitWithin } from './budgeted.ts'
+import { BudgetedInputs, submitChecked } from './budgeted.ts'
+import type { Gate } from './gate.ts'
 import { LedgerProofs } from './ledger-proofs.ts'
 import { LedgerResults, type LedgerResultsOptions } from './ledger-results.ts'
 import { NextLedger, type NextLedgerOptions } from './next-ledger.ts'
@@ -26,6 +27,7 @@ export type SignedRequestsParts = LedgerResultsOptions &
     ledgers: SearchedLedgers
     gateway: { recentRequests: RecentCalls }
     budget: RefusalBudget
+    gate: Gate
     programs: { readonly refusal: string | null }
   }
 
@@ -61,7 +63,7 @@ export function createSignedRequests(parts: SignedRequestsParts): SignedRequests
     const reason = parts.programs.refusal
     if (reason !== null) return { status: 'refused', code: 'not_updated', reason }
     // A crowd's signatures are verified on another thread. The service queues the batch, and waits for its answers.
-    let outcome = await submitWithin(parts.budget, submission, (each) => verifyAhead.submit(each))
+    let outcome = await submitChecked(parts, submission, verifyAhead, service)
     if (isTooOldToTell(outcome)) outcome = await outcomes.search(submission)
     if (outcome.status === 'not_executed' && submission.wantsNoEffectProof === true)
       outcome = await noEffectProofs.addTo(outcome, submission)

@@ -50,12 +50,16 @@ export interface RefusalBudgetOptions {
   now?: () => number
 }
 
-/** A batch or an unsigned input, whose user is proven. */
-export interface Applicant {
+/** A proven user. */
+export interface Caller {
   user: PublicKey
   address: string
   /** The node has made the user's key, so the address stands for the caller. */
   isOneTime?: boolean | undefined
+}
+
+/** A batch or an unsigned input. */
+export interface Applicant extends Caller {
   bytes: number
   /** Called only for a stranger. */
   messages(): Uint8Array[]
@@ -91,6 +95,8 @@ class Lane {
   waitingBytes = 0
 }
 
+const accountOf = ({ user, address, isOneTime }: Caller): string => (isOneTime ? address : user)
+
 /** The libraries take these from anybody without asking the handler, so their success says nothing about the user. */
 const skipsHandler = (message: Uint8Array): boolean =>
   isUploadCancel(message) || message.every((byte) => byte === LINE_END)
@@ -109,12 +115,15 @@ export class RefusalBudget {
     this.#now = options.now ?? (() => performance.now())
   }
 
+  isStranger(caller: Caller): boolean {
+    return !this.#known.has(accountOf(caller)) && !this.#options.isIntegration(caller.user)
+  }
+
   admit(applicant: Applicant): BudgetRefusal | Settle {
-    const { bytesPerDay, isIntegration } = this.#options
-    const { user, address, isOneTime, bytes } = applicant
-    const account = isOneTime ? address : user
-    if (this.#known.has(account)) return (verdict) => this.#settleKnown(account, bytes, verdict)
-    return bytesPerDay === 0 || isIntegration(user) ? () => {} : this.#admitStranger(account, applicant)
+    const account = accountOf(applicant)
+    const { bytes } = applicant
+    if (this.#options.bytesPerDay > 0 && this.isStranger(applicant)) return this.#admitStranger(account, applicant)
+    return (verdict) => this.#settleKnown(account, bytes, verdict)
   }
 
   #settleKnown(account: string, bytes: number, verdict: Verdict): void {

@@ -70,6 +70,7 @@ class Node {
       },
       chain: { agreed: network.config },
       programs: { refusal: null },
+      gate: { isOn: false },
       budget: new RefusalBudget({ bytesPerDay: 0, isIntegration: () => false, refusesHuge: () => false }),
       gateway: { recentRequests: new RecentCalls(() => undefined) },
       network: { handle, request: this.askPeer },

@@ -2,7 +2,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { encodeStep } from '../../../../src/base/codec/upload-steps.ts'
 import { CONFIG_KEYS } from '../../../../src/config/keys.ts'
 import type { InputSource } from '../../../../src/engine/mempool/types.ts'
-import { BudgetedInputs, submitWithin } from '../../../../src/users/requests/service/budgeted.ts'
+import { BudgetedInputs, submitChecked } from '../../../../src/users/requests/service/budgeted.ts'
 import { type BudgetRefusal, RefusalBudget } from '../../../../src/users/requests/service/refusal-budget.ts'
 import type { Outcome, Submission } from '../../../../src/users/requests/types.ts'
 import { USERS } from '../../storage/ledger/chain.ts'
@@ -144,10 +144,12 @@ it.each<[string, boolean, Outcome]>([
 ])('a batch that ends with %s counts: %s', async (_, counts, outcome) => {
   const node = new Node()
   const { user, content } = new PaperNetwork().batch(USERS[0] as string, ['x'.repeat(MIB)])
-  await submitWithin(node.budget, { user, content, origin: HOME } as Submission, async ({ admit }) => {
+  const submit = async ({ admit }: Submission) => {
     expect(admit?.()).toBeNull()
     return outcome
-  })
+  }
+  const checks = { budget: node.budget, gate: { isOn: false, pass: vi.fn() } }
+  await submitChecked(checks, { user, content, origin: HOME } as Submission, { submit }, { submit })
   expect(node.send('accepted', HOME, MIB) !== null).toBe(counts)
 })
 
