@@ -258,7 +258,8 @@ export interface AdaptedCommand {
 /** What to write in the place of the options of release 0.12 that are gone. */
 const REPLACED = new Map([
   ['overtime', 'remove it, and set "shutdown": false for a server that has saved all when it responds'],
-  ['restart', 'remove it, and in the place of false set "keepreader": "sqlite"']
+  ['restart', 'remove it, and in the place of false set "keepreader": "sqlite"'],
+  ['scratch', 'remove it, because a read may always write scratch files']
 ])
 
 /** Says what is wrong with an option, or returns null. */

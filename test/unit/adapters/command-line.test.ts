@@ -79,6 +79,7 @@ describe("a command's options", () => {
     expect(parseArguments(toArguments(command))).toEqual(command)
     expect(toArguments(command).length).toBeLessThan(64)
     expect(checkOption('subcommands', [])).toContain('one or more')
+    expect(checkOption('scratch', false)).toContain('is gone: remove it')
   })
 
   it('can be given by --adapter-option', () => {
