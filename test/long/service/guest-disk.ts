@@ -16,9 +16,11 @@ export interface GuestDisk {
   initrd: string
 }
 
-/** The cache holds only Debian's packages, and nothing of this project. */
+/** The cache holds only Debian's packages and a Python for the contract library, and nothing of this project. */
 async function fetchSystem(): Promise<string> {
   const script = `cp -a ${await bootstrap()} root
+    micromamba create -y -q -p "$PWD/root/usr/local/python" -c conda-forge python=3.15
+    ln -s ../python/bin/python3.15 root/usr/local/bin
     mkdir -p root/etc/initramfs-tools/conf.d
     # An emulator takes long to unpack the usual choice of drivers.
     echo MODULES=list >root/etc/initramfs-tools/conf.d/few
