@@ -273,8 +273,10 @@ export class Flights {
     if (reply.seq !== null) flight.isAside = true
     else if (!flight.isAside) flight.setback = reply
     const backoffMs = backoffAfter(flight.sends - 1, RETRY_MS)
+    // The wait after `too_many` holds only at that node, and outlasts the batch.
+    const advisedMs = reply.code === 'too_many' ? undefined : reply.retryAfterMs
     // Without jitter, the clients that an overload has turned away would all return together.
-    const pauseMs = reply.retryAfterMs === undefined ? backoffMs : reply.retryAfterMs * (0.5 + Math.random())
+    const pauseMs = advisedMs === undefined ? backoffMs : advisedMs * (0.5 + Math.random())
     flight.notBeforeMs = performance.now() + pauseMs
     const isOtherBetter = !TRANSIENT_CODES.has(reply.code) || reply.code === 'catching_up'
     if (isOtherBetter && this.nodes > 1) this.line.leave(`it could not say what became of a request: ${reply.reason}`)

@@ -14,6 +14,8 @@ const PROOF_BOUNDS: JsonBounds = { structure: 1024 * 1024, depth: 8 }
 
 /** A node can neither make a client spin, nor park it for long. */
 const RETRY_AFTER_MS = { least: 100, most: 10_000 }
+/** The wait after `too_many` may last days. It goes to the application, and no retry waits for it. */
+const TOO_MANY_MS_MAX = 7 * 86_400_000
 
 export interface Answers {
   status: 'answered'
@@ -35,7 +37,7 @@ export interface NoAnswers {
   seq: number | null
   /** The no-effect proof for `not_executed`, not yet verified. */
   verdict?: unknown
-  /** Set if the node has refused the batch because the network is overloaded. */
+  /** Set if the node has refused the batch because the network is overloaded, or with `too_many`. */
   retryAfterMs?: number
   /** Set if an untrusted node has said this. Its `seq` then serves only to keep batches in order. */
   isHearsay?: boolean
@@ -75,8 +77,9 @@ export function decodeAnswers(body: Uint8Array, count: number): Reply {
 
 export function readRefusal({ status = 'refused', code, reason, seq, verdict, retryAfterMs }: Refusal): NoAnswers {
   const own = status === 'not_executed' || status === 'refused' ? status : 'unknown'
+  const mostMs = code === 'too_many' ? TOO_MANY_MS_MAX : RETRY_AFTER_MS.most
   const overload = typeof retryAfterMs === 'number' && {
-    retryAfterMs: Math.max(RETRY_AFTER_MS.least, Math.min(retryAfterMs, RETRY_AFTER_MS.most))
+    retryAfterMs: Math.max(RETRY_AFTER_MS.least, Math.min(retryAfterMs, mostMs))
   }
   return { ...overload, status: own, code, reason, seq: Number.isSafeInteger(seq) ? (seq as number) : null, verdict }
 }

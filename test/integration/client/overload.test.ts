@@ -155,6 +155,12 @@ describe('a request that an overloaded node refuses', () => {
     await expect(client.request('a')).rejects.toMatchObject({ code: 'no_effect', retryAfterMs: 100, message })
   })
 
+  it('passes on the whole wait after too many refusals', async () => {
+    const refusal: Outcome = { status: 'refused', code: 'too_many', reason: 'later', retryAfterMs: 7_200_000 }
+    const client = await connect([await new PaperNodes().start(() => refusal)])
+    await expect(client.request('a')).rejects.toMatchObject({ code: 'input_refused', retryAfterMs: 7_200_000 })
+  })
+
   it('is sent again by a QuorumClient, in the order of the calls', async () => {
     const paper = new PaperNodes()
     const startNode = async () => {
