@@ -8,7 +8,8 @@
  * Invariant: once the stream has caught up and no read is due, the rows equal those of a fresh read.
  *
  * A closed network withholds the events of topics that are not public, and says only that it has withheld some. The list
- * then compares itself with a fresh read once its stream is quiet. A difference is repaired, and shown as an error.
+ * then compares itself with a fresh read at the next heartbeat, or as late as that if events take the heartbeat's place.
+ * A difference is repaired, and shown as an error.
  *
  * The list holds more rows than it shows. It thus knows whether there are more, and a removal seldom costs a read.
  */
@@ -31,6 +32,8 @@ const READ_ROWS_MAX = 500
 /** A node takes no longer read with a subscription. */
 const FEED_READ_BYTES_MAX = 1024
 const CHECK_MS = 2000
+/** A node sends `progress` only after this much silence, so a busy stream has none. */
+const HEARTBEAT_MS = 15_000
 
 /** What a live list shows. */
 export interface ListSnapshot<Row> {
@@ -99,6 +102,8 @@ export class LiveList<Row extends ListRow = ListRow> {
   #isCheckDue = false
   /** What has come of the node's last word that it withholds events. */
   #withheld: 'none' | 'heard' | 'checked' = 'none'
+  /** When the first such word since the last check came. */
+  #heardAtMs = 0
   /** Set from a change that was withheld until a row is announced again. */
   #unannounced: Error | undefined
 
@@ -183,9 +188,13 @@ export class LiveList<Row extends ListRow = ListRow> {
     if (message.type === 'state' && message.cutOff !== undefined) this.#freshness.reportCutOff()
     if (message.type === 'state') this.#takeState(message.value)
     else if (message.type === 'event') this.#takeEvent(message)
-    else if (message.type === 'withheld') this.#withheld = 'heard'
     else if (message.type === 'progress') this.#judge(message.cursor)
-    if (message.type === 'progress' && this.#withheld === 'heard' && !findTab()?.hidden) {
+    else if (message.type === 'withheld' && this.#withheld !== 'heard') {
+      this.#withheld = 'heard'
+      this.#heardAtMs = performance.now()
+    }
+    if (this.#withheld !== 'heard' || findTab()?.hidden) return
+    if (message.type === 'progress' || performance.now() - this.#heardAtMs >= HEARTBEAT_MS) {
       this.#withheld = 'checked'
       if (this.#held === null) this.#mustReread = true
       else this.#isCheckDue = true

@@ -436,6 +436,19 @@ describe('in a closed network without public topics', () => {
     expect([shown().rows?.length, shown().error]).toEqual([3, undefined])
   })
 
+  it('a list that is never quiet gets a withheld row and an error too', async () => {
+    const office = await startClosed()
+    const { shown, history } = office.open(ADA)
+    await office.commit()
+    await addWithheld(office)
+    for (let rank = 1; rank <= 20; rank++) {
+      office.put({ ...taskOf(1), rank })
+      await office.commit(1000)
+    }
+    expect(shown().rows?.map(({ id }) => id)).toEqual([2, 1])
+    expect(history.map(({ error }) => error?.message).join()).toContain('row 2 of the list "tasks"')
+  })
+
   it('a value is read again after a withheld event', async () => {
     const office = await startClosed()
     const onChange = vi.fn()
