@@ -7,6 +7,7 @@
  * - A healthy node is often a ledger behind its peers. So it is measured by what they had when they connected, which it
  *   reaches once and for all.
  * - While a quorum confirms this node's ledgers, no other peer's claim can make it refuse reads.
+ * - No honest peer had a ledger before that ledger's time. So a stored ledger from after a claim disproves the claim.
  */
 
 import type { PublicKey } from '../../base/model/index.ts'
@@ -38,8 +39,13 @@ function lacksEarlierLedgers(node: View): boolean {
     const observers = network.connected().filter(isOnThisChain)
     return observers.length > 0 && observers.every(isAhead)
   }
-  const confirming = validators.filter((peer) => !isAhead(peer)).length + (engine.status.isValidator ? 1 : 0)
-  return validators.some(isAhead) && confirming < quorumNeeded(node)
+  const ahead = validators.filter(isAhead)
+  const reached = validators.length - ahead.length
+  if (ahead.length === 0 || reached + (engine.status.isValidator ? 1 : 0) >= quorumNeeded(node)) return false
+  // This machine's clock may be slow, so times alone do not outweigh the claims of all validators.
+  if (reached === 0) return true
+  const { timeMs } = ledgers.tipLink().header
+  return ahead.some((peer) => timeMs <= (network.peer(peer).connectedSince ?? timeMs))
 }
 
 /** True while the network waits for its operators after a restore, so that some node may yet bring a newer backup. */

@@ -11,6 +11,8 @@ interface Scene {
   ahead?: number[]
   reports?: [NonVotingReason, ...nodes: number[]]
   ledgerAgeMs?: number
+  /** How long ago the peers have connected. */
+  connectedMs?: number
   status?: object
 }
 
@@ -21,10 +23,14 @@ async function explain(scene: Scene): Promise<string | null> {
   const reports: Scene['reports'] = scene.reports ?? ['other']
   const [reason, ...reporters] = reports
   const reasonsOf = (index: number) => (reporters.includes(index) ? [reason] : [])
-  for (const index of connected)
-    facts[key(index)] = { helloSeq: ahead.includes(index) ? TIP + 60 : TIP, nonVotingReasons: reasonsOf(index) }
+  const connectedSince = Date.now() - (scene.connectedMs ?? 0)
+  for (const index of connected) {
+    const helloSeq = ahead.includes(index) ? TIP + 60 : TIP
+    facts[key(index)] = { helloSeq, connectedSince, nonVotingReasons: reasonsOf(index) }
+  }
   agreed.roundtimeMs = 45_000
   status.tip.timeMs -= ledgerAgeMs
+  Object.assign(node.ledgers, { tipLink: () => ({ header: status.tip }) })
   Object.assign(status, { nonVotingReasons: reasonsOf(0), isForeign: () => false, isBehind: () => false }, scene.status)
   Object.assign(node.network, { sinceLossMs: () => (ledgerAgeMs < 1000 ? Infinity : 0) })
   return new CutOffWatch(node).find()?.reason ?? null
@@ -38,6 +44,7 @@ it.each<[string, Scene]>([
   ['the only validator, which cannot write', { validators: [0], status: STANDSTILL }],
   ['a clock that is an hour ahead', { ledgerAgeMs: 3_600_000 }],
   ['one validator of four that claims later ledgers', { ahead: [3] }],
+  ['a claim that a later ledger disproves', { connected: [1, 2], ahead: [2], connectedMs: 60_000 }],
   ['a stranger that claims later ledgers', { connected: [1, 2, 9], ahead: [9] }],
   ['such a stranger at the only validator', { validators: [0], connected: [9], ahead: [9] }],
   ['a validator on another chain', { validators: [0, 1], ahead: [1], status: { isForeign: () => true } }],
@@ -52,6 +59,7 @@ it.each<[string, Scene, string]>([
   ['connections over which nothing comes', { status: STANDSTILL }, 'no ledger closes'],
   ['a pause of an hour', { status: { isCatchingUp: true }, ledgerAgeMs: 3_600_000 }, 'still fetching'],
   ['an observer that returns within the round', { validators: [1], ahead: [1] }, 'still fetching'],
+  ['the same with a slow clock', { validators: [1], ahead: [1], connectedMs: 3_600_000 }, 'still fetching'],
   ['a validator that returns together with another', { connected: [1, 2], ahead: [2] }, 'still fetching'],
   ['a return through an observer', { validators: [1], connected: [9], ahead: [9], ledgerAgeMs: 0 }, 'still fetching'],
   ['the only validator after a restore', { validators: [0], reports: ['journal-lost', 0] }, 'restore'],
