@@ -3,7 +3,7 @@
  * commands such as `rekey`. A configuration is validated before it is written.
  */
 
-import { randomBytes, randomUUID } from 'node:crypto'
+import { randomUUID } from 'node:crypto'
 import { chmod, lstat, mkdir, realpath, rename, stat, symlink } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { createKeyPair, type KeyPair } from '../base/crypto/index.ts'
@@ -22,6 +22,7 @@ import { shellWord } from '../base/util/shell-word.ts'
 import { errorCodeOf, messageOf } from '../base/util/thrown.ts'
 import { crossCheck } from './cross-checks.ts'
 import { ConfigProblems, configError, variableOf } from './errors.ts'
+import { drawPatchSalt } from './hotpocket-keys.ts'
 import { CONFIG_KEYS, type RawConfig } from './keys.ts'
 import { contractPaths } from './paths.ts'
 import { checkConfigShape, parseConfigText, readConfigText, readConfigValues } from './read.ts'
@@ -205,7 +206,7 @@ export async function createContractDir(dir: string, options: CreateOptions = {}
   const raw = checkConfig(value, variables)
   // Founders who make their directories apart must all arrive at one genesis.
   const isLoneFounder = options.unl === undefined && raw.unl.join() === keys.publicKey
-  if (isLoneFounder && raw.interface === 'hotpocket') value.patchsalt ??= randomBytes(16).toString('hex')
+  if (isLoneFounder && raw.interface === 'hotpocket') value.patchsalt ??= drawPatchSalt()
   const paths = contractPaths(dir)
   try {
     await makeDirs(dirname(paths.dir))

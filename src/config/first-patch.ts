@@ -4,7 +4,8 @@
  */
 
 import type { ConsensusConfig } from '../base/model/index.ts'
-import { applyPatch, DEFAULT_SETTINGS, PatchError } from '../contract/hotpocket/patch.ts'
+import { applyPatch, DEFAULT_SETTINGS, PatchError, settingsOf } from '../contract/hotpocket/patch.ts'
+import { PUBLIC_SALT } from './hotpocket-keys.ts'
 import type { ConfigKey, RawConfig } from './keys.ts'
 import { nearestWord } from './nearest.ts'
 import { isJsonObject, showValue } from './specs.ts'
@@ -20,6 +21,9 @@ const OWN_KEYS = new Map<string, ConfigKey>([
   ['round_limits.npl_output_bytes', 'nplbytes'],
   ['round_limits.exec_timeout', 'exectimeout']
 ])
+
+const NEEDS_SALT =
+  'patch.environment needs a secret patchsalt, or any receipt would confirm a guess at it: run `openssl rand -hex 16` once, and set "patchsalt" to that text on every founder'
 
 /** Adds the first patch to the other agreed keys. A mistake is reported, and leaves the config without a patch. */
 export function withFirstPatch(
@@ -37,6 +41,9 @@ export function withFirstPatch(
   try {
     const applied = applyPatch(config, { ...raw.patch, bin_path: raw.binary, bin_args: raw.binargs.join(' ') })
     checkNames(raw.patch)
+    // A config below wire version 11 has no salt, so networks of earlier releases are not affected.
+    if (config.patchSalt === PUBLIC_SALT && Object.keys(settingsOf(applied.config).environment).length > 0)
+      report('patchsalt', NEEDS_SALT)
     return applied.config
   } catch (error) {
     if (!(error instanceof PatchError)) throw error

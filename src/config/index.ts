@@ -15,6 +15,7 @@ export {
 export { findOriginalRoot, isDeployed } from './deployed.ts'
 export { refuseDroppedVariables } from './dropped-variables.ts'
 export { ConfigError, type ConfigErrorCode, type ConfigProblem, variableOf } from './errors.ts'
+export { drawPatchSalt } from './hotpocket-keys.ts'
 export { parseJsonObject } from './json.ts'
 export { COMPATIBILITY_KEYS, EVERYDAY_KEYS } from './key-groups.ts'
 export {

@@ -15,7 +15,14 @@ import { makeDurable, replaceFile } from '../../base/util/durable-file.ts'
 import { makeDirs, removeAll, withTempDir } from '../../base/util/files.ts'
 import { formatCount } from '../../base/util/format.ts'
 import { errorCodeOf } from '../../base/util/thrown.ts'
-import { createContractDir, isDeployed, loadConfig, readConfigValues, writeConfig } from '../../config/index.ts'
+import {
+  createContractDir,
+  drawPatchSalt,
+  isDeployed,
+  loadConfig,
+  readConfigValues,
+  writeConfig
+} from '../../config/index.ts'
 import { findSandboxLack } from '../../contract/index.ts'
 import { type ConfirmOptions, confirmDefaults } from '../deploy/confirm-defaults.ts'
 import { CliError, usageError } from '../errors.ts'
@@ -126,6 +133,7 @@ async function createNodes(
 ): Promise<void> {
   const unl = keys.map((pair) => pair.publicKey).sort()
   const peerIds = keys.map((pair) => peerIdOf(pair.publicKey))
+  const salt = contract.keys?.interface === 'hotpocket' && { patchsalt: drawPatchSalt() }
   for (const [index, pair] of keys.entries()) {
     const path = nodeDir(dir, index)
     await createContractDir(path, {
@@ -142,6 +150,7 @@ async function createNodes(
         pubmaxcpm: 0,
         pubmaxaddrconns: 10_000,
         reads: 'on',
+        ...salt,
         ...contract.keys
       }
     })

@@ -6,7 +6,7 @@ import { installScriptContract } from '../../helpers/hotpocket-script.ts'
 import { joinBy } from '../../helpers/join.ts'
 
 const CONFIG = {
-  ...{ interface: 'hotpocket', unsignedinputs: 'on', hpport: 0, threshold: 80, contractkey: true },
+  ...{ interface: 'hotpocket', unsignedinputs: 'on', hpport: 0, threshold: 80, contractkey: true, patchsalt: 'secret' },
   ...{ binary: '/usr/bin/node', binargs: 'index.cjs', patch: { environment: { STAGE: 'first' } } }
 }
 

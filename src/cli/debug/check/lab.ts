@@ -229,8 +229,10 @@ export class Lab {
   async #create({ senders: _, ...subject }: Subject, dir: string, node: 0 | 1): Promise<NodeConfig> {
     const unl = this.validators.map(({ publicKey }) => publicKey)
     const counted = isWebServer(subject) ? withOptions(subject, { announce: true }) : subject
+    // These nodes give out no receipts, so the salt need not be secret.
+    const extra = { patchsalt: 'scratch', ...counted.extra }
     // The command's variables are meant for the real node.
-    await createContractDir(dir, { ...counted, keys: this.validators[node], unl, variables: {} })
+    await createContractDir(dir, { ...counted, extra, keys: this.validators[node], unl, variables: {} })
     await subject.install(dir, node)
     // These nodes have throwaway keys and no users, so they run on any machine.
     machineLack ??= findSandboxLack(dir)

@@ -49,12 +49,17 @@ it('the public form binds the patch, and cannot pass for the config', async () =
 
 it('a lone founder draws the salt, and several founders arrive at one config', async () => {
   expect((await found()).patchSalt).not.toBe((await found()).patchSalt)
-  const shared = await found({ unl })
-  expect(await found({ unl })).toEqual(shared)
+  const shared = await found({ unl, extra: { patchsalt: 'shared' } })
+  expect(await found({ unl, extra: { patchsalt: 'shared' } })).toEqual(shared)
   expect(Buffer.from(encodePublicConfig(shared)).includes('API_KEY')).toBe(false)
 })
 
+it('several founders need a secret salt for an environment', async () => {
+  await expect(found({ unl })).rejects.toThrow('set "patchsalt"')
+  expect(await found({ unl, extra: { patch: {} } })).toEqual(await found({ unl, extra: { patch: {} } }))
+})
+
 it('a network that was founded before wire version 11 keeps its hashes', async () => {
-  const config = await found({ extra: { wireversion: 10 } })
+  const config = await found({ unl, extra: { wireversion: 10 } })
   expect(encodePublicConfig(config)).toEqual(encodeConsensusConfig(config))
 })
