@@ -49,5 +49,5 @@ export interface BatchOffer {
   /** This node has already made or verified the signature. */
   isVerified?: boolean
   /** Has the last word on a batch that is new and validly signed. Returns null to let it be queued. */
-  admit?(): { code: 'busy' | 'too_many' | 'too_large'; reason: string; retryAfterMs?: number } | null
+  admit?(): { code: 'busy' | 'too_many' | 'too_large' | 'bad_signature'; reason: string; retryAfterMs?: number } | null
 }

@@ -4,20 +4,20 @@ import { decodeRequestBatch, REQUEST_BATCH } from '../../../base/codec/request-b
 import type { PublicKey } from '../../../base/model/index.ts'
 import type { InputsResult } from '../../../engine/api/data.ts'
 import type { Engine } from '../../../engine/api/engine.ts'
-import { judgeAnswer } from '../../server/recent-calls.ts'
 import type { Outcome, Requests, Submission } from '../types.ts'
+import { isBatchAccepted, isSelfContained, judgeRawOutput } from './acceptance.ts'
 import type { Gate } from './gate.ts'
 import type { RefusalBudget, Settle, Verdict } from './refusal-budget.ts'
 
 const NOT_STORED: Verdict = { kind: 'not-stored' }
+const UNANSWERED: Verdict = { kind: 'refused', answerBytes: 0 }
 
 const messagesOf = (batch: Uint8Array): Uint8Array[] => decodeRequestBatch(batch).messages
 
-function verdictOf(outcome: Outcome): Verdict {
+function verdictOf(batch: Uint8Array, outcome: Outcome): Verdict {
   if (outcome.status === 'answered') {
     const { answers, seq } = outcome
-    if (answers.some((each) => judgeAnswer(each?.payload, each?.kind) === 'ok'))
-      return { kind: 'accepted', seq, answerBytes: answers[0]?.payload.length ?? 0 }
+    if (isBatchAccepted(batch, answers)) return { kind: 'accepted', seq, answerBytes: answers[0]?.payload.length ?? 0 }
     // The raw requests of a batch share one answer.
     const payloads = new Set(answers.map((each) => each?.payload))
     return { kind: 'refused', seq, answerBytes: [...payloads].reduce((sum, each) => sum + (each?.length ?? 0), 0) }
@@ -57,15 +57,20 @@ export async function submitChecked(
   }
   const first = await verifying.submit({ ...submission, admit })
   const outcome = gated === undefined ? first : await gated
-  settle?.(verdictOf(outcome))
+  settle?.(verdictOf(content, outcome))
   return outcome
+}
+
+interface WaitingInput {
+  settle: Settle
+  isFrames: boolean
 }
 
 /** Unsigned inputs have no answers of their own, so the next result of a user decides on all of its inputs that wait. */
 export class BudgetedInputs {
   readonly #budget: RefusalBudget
   readonly #engine: Pick<Engine, 'submitInput'>
-  readonly #waiting = new Map<PublicKey, { settles: Settle[]; timer: NodeJS.Timeout }>()
+  readonly #waiting = new Map<PublicKey, { inputs: WaitingInput[]; timer: NodeJS.Timeout }>()
 
   constructor(budget: RefusalBudget, engine: Pick<Engine, 'submitInput'>) {
     this.#budget = budget
@@ -77,12 +82,13 @@ export class BudgetedInputs {
     const admission = this.#budget.admit({ user, address, bytes: content.length, messages: () => [content] })
     if (typeof admission !== 'function') return { taken: false, reason: admission.reason }
     const added = this.#engine.submitInput(sender, content)
+    const input = { settle: admission, isFrames: isSelfContained([content]) }
     if (!added.taken) admission(NOT_STORED)
-    else if (this.#waiting.has(user)) this.#waiting.get(user)?.settles.push(admission)
+    else if (this.#waiting.has(user)) this.#waiting.get(user)?.inputs.push(input)
     else {
       // An input that is dropped, or whose ledger this node skips, gets no result.
-      const timer = setTimeout(() => this.#settle(user, { kind: 'refused', answerBytes: 0 }), REQUEST_BATCH.lifeMs)
-      this.#waiting.set(user, { settles: [admission], timer: timer.unref() })
+      const timer = setTimeout(() => this.#settle(user, () => UNANSWERED), REQUEST_BATCH.lifeMs)
+      this.#waiting.set(user, { inputs: [input], timer: timer.unref() })
     }
     return added
   }
@@ -90,14 +96,18 @@ export class BudgetedInputs {
   answered({ user, seq, loss, output }: InputsResult): void {
     const waiting = this.#waiting.get(user)
     if (waiting === undefined) return
-    const kind = loss === undefined && judgeAnswer(output) === 'ok' ? 'accepted' : 'refused'
-    this.#settle(user, { kind, seq, answerBytes: (output?.length ?? 0) / waiting.settles.length })
+    const accepts = judgeRawOutput(output)
+    const answerBytes = (output?.length ?? 0) / waiting.inputs.length
+    this.#settle(user, ({ isFrames }) => {
+      const isAccepted = loss === undefined && (isFrames ? accepts.frames : accepts.others)
+      return { kind: isAccepted ? 'accepted' : 'refused', seq, answerBytes }
+    })
   }
 
-  #settle(user: PublicKey, verdict: Verdict): void {
+  #settle(user: PublicKey, judge: (input: WaitingInput) => Verdict): void {
     const waiting = this.#waiting.get(user)
     this.#waiting.delete(user)
     clearTimeout(waiting?.timer)
-    for (const settle of waiting?.settles ?? []) settle(verdict)
+    for (const input of waiting?.inputs ?? []) input.settle(judge(input))
   }
 }

@@ -19,6 +19,7 @@
 
 import { isUploadCancel } from '../../../base/codec/upload-steps.ts'
 import type { BatchOffer, PublicKey } from '../../../base/model/index.ts'
+import { CLOCK_KEY } from '../../../base/model/jobs.ts'
 import { BoundedMap } from '../../../base/util/collections/index.ts'
 import { siteOf } from '../../../base/util/rates/address.ts'
 
@@ -74,6 +75,12 @@ export type Verdict =
 /** Must be called exactly once. */
 export type Settle = (verdict: Verdict) => void
 
+/** Anybody can sign as the clock, and no handler sees its input. Ticks come from the validators, not through this port. */
+const NO_USER: BudgetRefusal = {
+  code: 'bad_signature',
+  reason: 'this key is reserved for scheduled jobs: use a key of your own'
+}
+
 class FadingBytes {
   #bytes = 0
   #atMs = 0
@@ -120,6 +127,7 @@ export class RefusalBudget {
   }
 
   admit(applicant: Applicant): BudgetRefusal | Settle {
+    if (applicant.user === CLOCK_KEY) return NO_USER
     const account = accountOf(applicant)
     const { bytes } = applicant
     if (this.#options.bytesPerDay > 0 && this.isStranger(applicant)) return this.#admitStranger(account, applicant)

@@ -1,5 +1,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { encodeStep } from '../../../../src/base/codec/upload-steps.ts'
+import { CLOCK_KEY } from '../../../../src/base/model/jobs.ts'
 import { CONFIG_KEYS } from '../../../../src/config/keys.ts'
 import type { InputSource } from '../../../../src/engine/mempool/types.ts'
 import { BudgetedInputs, submitChecked } from '../../../../src/users/requests/service/budgeted.ts'
@@ -136,6 +137,7 @@ const answered = (kind: 'text' | 'error', text: string): Outcome => ({
 it.each<[string, boolean, Outcome]>([
   ['an answer', false, answered('text', 'done')],
   ['an expiry', false, { status: 'not_executed', code: 'expired', reason: '' }],
+  ['no answer', true, { status: 'answered', seq: 1, answers: [null] }],
   ['a refusal', true, answered('error', 'members only')],
   ['the refusal of a line', true, answered('text', 'error: members only\n')],
   ['the refusal of a web server', true, answered('text', 'HTTP 401\n\n')],
@@ -156,6 +158,11 @@ it.each<[string, boolean, Outcome]>([
 it.each([
   ['done\n', true],
   ['error: members only\n', false],
+  ['', true],
+  ['\x1ea confirm hello\n\x1ea text done\n', true],
+  ['\x1ea confirm hello\n\x1ea error no\n', false],
+  ['news for all\nerror: members only\n', false],
+  ['\x1ea json null\n', false],
   [null, false]
 ])('after an unsigned input with the output %j, another is taken: %s', (output, isTaken) => {
   vi.useFakeTimers()
@@ -166,4 +173,33 @@ it.each([
   if (output === null) vi.runAllTimers()
   else inputs.answered({ user: 'user', seq: 1, origin: HOME, loss: undefined, output: utf8(output) })
   expect(send().taken).toBe(isTaken)
+})
+
+const CANCEL = `\x1ea request \xffhp-upload/1 ${'0'.repeat(32)} cancel 0\\n\n`
+
+it.each([
+  ['a frame that is answered with null', ['\x1ea request add\n'], '\x1ea json null\n', true],
+  ['a line without an answer', ['add\n'], '', true],
+  ['a frame without an answer', ['\x1ea request add\n'], '', false],
+  ['a quoted refusal', ['\x1ea confirm hello\n'], '\x1ea confirm hello\n\x1ea error no\n', false],
+  ['the rest of a cancel from another batch', [CANCEL.slice(20)], '\x1ea json null\n', false]
+])('a raw batch with %s', async (_, texts, output, makesKnown) => {
+  const { budget } = new Node()
+  const messages = texts.map((text) => Buffer.from(text, 'latin1'))
+  const { user, content } = new PaperNetwork().batch(USERS[0] as string, messages, true)
+  const answer = output === '' ? null : ({ kind: 'text', payload: utf8(output) } as const)
+  const submit = async ({ admit }: Submission): Promise<Outcome> => {
+    expect(admit?.()).toBeNull()
+    return { status: 'answered', seq: 1, answers: messages.map(() => answer) }
+  }
+  const checks = { budget, gate: { isOn: false, pass: vi.fn() } }
+  await submitChecked(checks, { user, content, origin: HOME } as Submission, { submit }, { submit })
+  expect(budget.isStranger({ user, address: HOME })).toBe(!makesKnown)
+})
+
+it('nobody may send as the clock', () => {
+  const node = new Node()
+  expect(node.send('accepted', HOME, 100, CLOCK_KEY)?.code).toBe('bad_signature')
+  const inputs = new BudgetedInputs(node.budget, { submitInput: () => ({ taken: true, id: '' }) })
+  expect(inputs.submit({ user: CLOCK_KEY, address: HOME } as InputSource, utf8('hello')).taken).toBe(false)
 })
