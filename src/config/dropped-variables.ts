@@ -31,6 +31,8 @@ export async function refuseDroppedVariables(dir: string): Promise<void> {
     const name = variableOf(key)
     const text = noted[name] as string
     if (name in ownVariables() || HARMLESS.includes(key) || changesNothing(key, text, written[key])) continue
+    // `dev` and `devnet` pass this for as long as the machine has no sandbox. Its loss opens nothing.
+    if (key === 'sandbox' && text === 'off') continue
     dropped.push(`${name}=${shellWord(text)}`)
   }
   if (dropped.length === 0) return

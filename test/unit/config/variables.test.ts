@@ -118,7 +118,7 @@ describe('settings from the environment', () => {
       await refuseDroppedVariables(dir)
     }
     await expect(restart({ ip: '127.0.0.1', history: '30d' })).rejects.toThrow(/lacks \w+IP=127.0.0.1 \w+HISTORY=30d,/)
-    await restart({ ip: '::', restrict: 'true', history: 'full', loglevel: 'debug' })
+    await restart({ ip: '::', restrict: 'true', history: 'full', loglevel: 'debug', sandbox: 'off' })
   })
 })
 
