@@ -20,6 +20,7 @@ import type { Network } from '../network/index.ts'
 import { Introductions } from './introductions.ts'
 import type { Invitations } from './invitations.ts'
 import { GUESTS_MAX, type GuestList, type GuestLists } from './join/guest-lists.ts'
+import type { HeldGuests } from './join/held-guests.ts'
 
 const ANSWER_BYTES = 64 * GUESTS_MAX
 const LIMITS = { maxRequestBytes: 16, maxResponseBytes: ANSWER_BYTES, rateLimit: { perSecond: 5, burst: 50 } }
@@ -28,6 +29,8 @@ const TICK_MS = 1000
 const REFRESH_MS = 60_000
 /** A new guest dials the other nodes immediately, so its host waits up to this long for them to fetch the list. */
 const SPREAD_MS = 2000
+/** A `since` that is beyond every node's last ledger, so that the list only adds keys, and is asked for again. */
+const ONLY_ADDS = Number.MAX_SAFE_INTEGER
 const NOTHING = new Uint8Array(0)
 
 type Answer = GuestList & { isClosed: boolean }
@@ -64,6 +67,7 @@ export async function askForGuests(
 
 export interface GuestsOptions {
   lists: GuestLists
+  held: Pick<HeldGuests, 'hosted' | 'releaseOthers'>
   chain: Pick<AgreedChain, 'isValidator'>
   /** This node has `restrict`. An open node only hands out its own list. */
   isClosed: boolean
@@ -95,7 +99,7 @@ export class Guests implements LedgerListener {
 
   /** Attaches the network. It is built after this object, because it asks this object which peers to accept. */
   async connect(network: GuestNetwork, invitations: Invitations): Promise<void> {
-    const { chain, isClosed, signal } = this.#options
+    const { chain, held, isClosed, signal } = this.#options
     const { networkId } = invitations
     const enter = (claim: Uint8Array, node: PublicKey) => this.enter(claim, node, true)
     const introductions = new Introductions({ network, chain, networkId, invitations, enter, signal })
@@ -108,7 +112,8 @@ export class Guests implements LedgerListener {
     })
     await network.handle(JOIN_SERVICES.guests, 1, LIMITS, async (_, from) => {
       this.#askers.set(from, performance.now())
-      return encodeGuestList({ ...this.lists.own, isClosed })
+      // The peers know better than a backup which of the held guests are still welcome, and one may be their relay.
+      return encodeGuestList({ ...this.lists.own, ...(held.hosted.length > 0 && { since: ONLY_ADDS }), isClosed })
     })
     await introductions.serve()
     if (!isClosed) return
@@ -238,6 +243,7 @@ export class Guests implements LedgerListener {
       if (answer.isClosed) this.#openPeers.delete(peer)
       else this.#openPeers.add(peer)
       if (await this.lists.take(peer, answer)) this.#dueMs.set(peer, performance.now() + REFRESH_MS)
+      if (this.lists.isComplete) await this.#options.held.releaseOthers()
       this.review()
     }
     return this.#asking

@@ -29,8 +29,9 @@ export async function openMembership({ config, publicKey, ledgers, chain, signal
   const approvals = await Approvals.load(ledgers, chain.agreed, log)
   const wire = new WireUpgrade(chain, publicKey, log)
   const lists = await GuestLists.open({ self: publicKey, ledgers, chain }, approvals.additions)
-  const guests = new Guests({ lists, chain, isClosed: config.network.restrict, signal, log })
-  return { joinedId, approvals, wire, guests, heldGuests: await HeldGuests.open({ ledgers, chain }) }
+  const heldGuests = await HeldGuests.open({ ledgers, chain, observers: config.network.observers })
+  const guests = new Guests({ lists, held: heldGuests, chain, isClosed: config.network.restrict, signal, log })
+  return { joinedId, approvals, wire, guests, heldGuests }
 }
 
 export async function openGovernance(

@@ -27,7 +27,7 @@ export function networkOptions(
       validators: () => chain.agreed.unl,
       oldestWire: (peer) => wire.oldestFor(peer),
       invitation: () => invitationOf(genesis, ledgers.tip().seq),
-      isGuest: (peer) => guests.has(peer) || heldGuests.mayConnect(peer),
+      isGuest: (peer) => guests.has(peer) || heldGuests.has(peer),
       isHeld: (peer) => reach.restrict && heldGuests.has(peer) && !guests.has(peer),
       wasRemoved: (peer) => !chain.isValidator(peer) && chain.dates.removedAt(peer) > 0,
       enter: (claim, from) => guests.enter(claim, from),

@@ -35,16 +35,19 @@ export function describeLostGuests({ config, guests }: NodeView, validator: Publ
 export async function admitGuest(node: NodeView, publicKey: PublicKey): Promise<{ publicKey: PublicKey }> {
   const fault = checkKey(publicKey)
   if (fault !== null) throw new AdminError('bad-request', `that key cannot be a node's: it ${fault}`)
-  if (!node.engine.status.isValidator) {
-    // Any node may list `observers` in its hp.cfg, and a restore holds them too.
-    if (node.heldGuests.own.includes(publicKey) && (await node.heldGuests.forget(publicKey))) return { publicKey }
-    throw new AdminError('refused', 'this node is an observer: only validators have guests')
+  const { isValidator } = node.engine.status
+  const { own, hosted } = node.heldGuests
+  // Any node may list `observers` in its hp.cfg. They get back their access to this node, and become nobody's guests.
+  if (own.includes(publicKey) && !(isValidator && hosted.includes(publicKey))) {
+    await node.heldGuests.confirm(publicKey)
+    return { publicKey }
   }
+  if (!isValidator) throw new AdminError('refused', 'this node is an observer: only validators have guests')
   if (node.chain.isValidator(publicKey)) throw new AdminError('refused', 'that node is a validator, and needs no host')
   if (!node.guests.lists.hasRoomFor(publicKey))
     throw new AdminError('refused', `this node has ${OBSERVERS_MAX} guests: \`hp-p2p peers expel\` one first`)
   await node.guests.setObserver(publicKey, true)
-  await node.heldGuests.forget(publicKey)
+  await node.heldGuests.confirm(publicKey)
   node.log.info({ peer: publicKey }, `the operator has admitted node ${publicKey}`)
   return { publicKey }
 }
@@ -59,8 +62,7 @@ export async function expelGuest(node: NodeView, publicKey: PublicKey): Promise<
   // For a node that is no validator, the opposite approval only withdraws.
   if (!agreed.unl.includes(publicKey)) await node.approvals.add({ kind: 'remove-validator', key: publicKey }, agreed)
   const wasCandidate = await node.guests.setCandidates([publicKey], false)
-  // Without its hold, a node that hp.cfg lists would have access again.
-  const wasHeld = !node.config.network.observers.includes(publicKey) && (await node.heldGuests.forget(publicKey))
+  const wasHeld = await node.heldGuests.expel(publicKey)
   const wasGuest = (await node.guests.setObserver(publicKey, false)) || wasCandidate || wasHeld || revoked > 0
   if (wasGuest) node.log.info({ peer: publicKey }, `the operator has expelled node ${publicKey}`)
   const way = checkShutOut(node, publicKey)
@@ -71,10 +73,12 @@ export async function expelGuest(node: NodeView, publicKey: PublicKey): Promise<
 }
 
 /** Returns why the node can still connect, or null if it cannot. */
-function checkShutOut({ config, chain, guests }: NodeView, key: PublicKey): string | null {
+function checkShutOut({ config, chain, guests, heldGuests }: NodeView, key: PublicKey): string | null {
   if (chain.isValidator(key)) return 'it is a validator: `hp-p2p unl remove` it'
   if (!config.network.restrict) return `this node admits everybody: ${CLOSING_ADVICE}`
   if (config.network.observers.includes(key)) return 'hp.cfg lists it in "observers": take it out, and restart the node'
+  if (heldGuests.hosted.length > 0)
+    return 'other nodes may admit it until you have confirmed or expelled each held guest: `hp-p2p peers guests` lists them'
   const hosts = guests.lists.list().flatMap((guest) => (guest.key === key ? guest.host : []))
   return hosts.length === 0 ? null : `it is the guest of validator ${hosts.join(', ')}, whose operator must expel it`
 }

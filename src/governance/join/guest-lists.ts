@@ -73,6 +73,13 @@ export function saveInviter(store: MetaStore, key: PublicKey, untilSeq: number, 
   })
 }
 
+/** The nodes that `saveInviter` has recorded. */
+export async function readInviterKeys(store: MetaStore): Promise<PublicKey[]> {
+  const inviter = await readStored(store, META.inviter, INVITER)
+  if (inviter === null) return []
+  return inviter.relay === undefined ? [inviter.key] : [inviter.key, inviter.relay.key]
+}
+
 const isLive = ({ untilMs }: Guest): boolean => untilMs === 0 || Date.now() < untilMs
 
 /**
@@ -83,6 +90,8 @@ export class GuestLists implements LedgerListener {
   invited: () => Guest[] = () => []
   readonly #options: GuestListsOptions
   readonly #lists = new Map<PublicKey, Guest[]>()
+  /** The validators that have sent their whole list since the start. */
+  readonly #complete = new Set<PublicKey>()
   #observers: PublicKey[] = []
   /** The nodes that are guests because the operator approves them as validators. They must connect to catch up. */
   #candidates: PublicKey[] = []
@@ -123,6 +132,12 @@ export class GuestLists implements LedgerListener {
       const guests = host === self ? this.own.guests : (this.#lists.get(host) ?? [])
       return guests.filter(isLive).map((guest) => ({ ...guest, host }))
     })
+  }
+
+  /** True once each other validator has sent its whole list since the start. */
+  get isComplete(): boolean {
+    const { self, chain } = this.#options
+    return chain.agreed.unl.every((host) => host === self || this.#complete.has(host))
   }
 
   /** The guests that stay, unlike the holders of invitations. */
@@ -186,6 +201,7 @@ export class GuestLists implements LedgerListener {
     const named = new Set(guests.map(({ key }) => key))
     const kept = isAhead ? (this.#lists.get(host) ?? []).filter(({ key }) => !named.has(key)) : []
     await this.#store(host, [...guests, ...kept].slice(0, GUESTS_MAX))
+    if (!isAhead) this.#complete.add(host)
     return !isAhead
   }
 

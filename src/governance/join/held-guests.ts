@@ -1,9 +1,10 @@
 /**
  * The nodes that a restored node admitted when its backup was made. Any of them may have been expelled since, and no
- * ledger records that. But one may also have the newest backup, without which a restored network would lose writes.
+ * ledger records that. But one may have the newest backup, or be the relay without which the validators cannot meet.
  *
- * So a held node may connect and give, and gets no ledger, state, program or gossip. Once a ledger has closed after the
- * restore, it has nothing to give, and is a stranger. The hold ends when a validator vouches for the node anew.
+ * So a held node may connect, give and relay, and gets no ledger, state, program or gossip. While this node holds guests
+ * of its own, its list takes none away from its peers. The operator ends those holds, and the other validators' lists
+ * end the rest.
  */
 import type { PublicKey } from '../../base/model/index.ts'
 import type { AgreedChain } from '../../engine/api/engine.ts'
@@ -11,7 +12,9 @@ import { type Held, type MetaStore, readHeld, writeHeld } from '../../storage/le
 
 export interface HeldGuestsOptions {
   ledgers: MetaStore & { tipLink(): { header: { timeMs: number } } }
-  chain: Pick<AgreedChain, 'isValidator'>
+  chain: Pick<AgreedChain, 'isValidator'> & { dates: Pick<AgreedChain['dates'], 'removedAt'> }
+  /** The `observers` of hp.cfg. */
+  observers: readonly PublicKey[]
 }
 
 export class HeldGuests {
@@ -29,22 +32,49 @@ export class HeldGuests {
 
   /** The nodes that this node's operator has yet to admit again, or to expel. */
   get own(): PublicKey[] {
-    return this.#held.own.filter((key) => !this.#options.chain.isValidator(key))
+    const { observers, chain } = this.#options
+    const listed = this.#held.listed.filter((key) => observers.includes(key) && !chain.isValidator(key))
+    return [...new Set([...this.hosted, ...listed])]
+  }
+
+  /** Those of `own` that were guests of this node, and not just listed in its hp.cfg. */
+  get hosted(): PublicKey[] {
+    return this.#held.own.filter((key) => this.#isStillGuest(key))
   }
 
   has(key: PublicKey): boolean {
-    return this.#held.own.includes(key) || this.#held.others.includes(key)
+    const { own, listed, others } = this.#held
+    // A key that is not in `listed` has come into hp.cfg after the restore, which confirms it.
+    if (this.#options.observers.includes(key)) return listed.includes(key)
+    return (own.includes(key) || others.includes(key)) && this.#isStillGuest(key)
   }
 
-  mayConnect(key: PublicKey): boolean {
-    return this.has(key) && this.#options.ledgers.tipLink().header.timeMs < this.#held.sinceMs
+  /** A guest that becomes a validator is nobody's guest after its removal. */
+  #isStillGuest(key: PublicKey): boolean {
+    const { chain } = this.#options
+    return !chain.isValidator(key) && chain.dates.removedAt(key) <= this.#held.seq
   }
 
-  /** Returns false if the node was not held. */
-  async forget(key: PublicKey): Promise<boolean> {
-    if (!this.has(key)) return false
-    const { own, others, sinceMs } = this.#held
-    this.#held = { own: own.filter((each) => each !== key), others: others.filter((each) => each !== key), sinceMs }
+  async confirm(key: PublicKey): Promise<void> {
+    await this.#remove(key, ['own', 'listed', 'others'])
+  }
+
+  /** A node that hp.cfg lists stays held, or it would have access again. Returns false if nothing changes. */
+  expel(key: PublicKey): Promise<boolean> {
+    return this.#remove(key, ['own', 'others'])
+  }
+
+  /** Call it when each other validator has sent its whole list. Until a new ledger closes, a held node may have a newer backup. */
+  async releaseOthers(): Promise<void> {
+    const { others, sinceMs } = this.#held
+    if (others.length === 0 || this.#options.ledgers.tipLink().header.timeMs < sinceMs) return
+    this.#held.others = []
+    await writeHeld(this.#options.ledgers, this.#held)
+  }
+
+  async #remove(key: PublicKey, lists: ('own' | 'listed' | 'others')[]): Promise<boolean> {
+    if (!lists.some((name) => this.#held[name].includes(key))) return false
+    for (const name of lists) this.#held[name] = this.#held[name].filter((each) => each !== key)
     await writeHeld(this.#options.ledgers, this.#held)
     return true
   }

@@ -17,17 +17,20 @@ import {
   contractPaths,
   describeTaken,
   ensureContractDirs,
+  findVariables,
   isDeployed,
   loadConfig,
   markNetwork,
   type NodeConfig,
+  noteVariables,
   readConfigValues,
   readMark,
   writeConfig
 } from '../../config/index.ts'
 import { withLedgerStore } from '../../engine/replication/stopped.ts'
-import { genesisFileOf, writeStored } from '../../storage/ledger/index.ts'
+import { genesisFileOf, writeHeld, writeStored } from '../../storage/ledger/index.ts'
 import { readManifest } from '../programs/published.ts'
+import { readInviterKeys } from './guest-lists.ts'
 import { type Joined, type JoinOptions, prepareJoin } from './prepare.ts'
 
 /** @throws NodeError if the directory has its ledgers, or never had any; whatever `prepareJoin` throws */
@@ -45,6 +48,7 @@ export async function prepareRejoin(options: JoinOptions): Promise<Joined> {
   try {
     const joined = await fetchInto(draft, config, mark, options)
     await ensureContractDirs(dir)
+    await noteVariables(dir, await findVariables(dir))
     await takeSettings(dir, options)
     await takeProgram(config, draft, joined, options)
     await takeLedgers(dir, draft)
@@ -69,6 +73,11 @@ async function fetchInto(draft: string, config: NodeConfig, mark: string, option
   })
   if (mark !== '' && joined.networkId !== mark)
     throw new NodeError(`${config.dir} belongs to network ${mark}, not to ${joined.networkId}: name a node of its own`)
+  // The note of the node's variables was lost with hist/, and one of them may have been all that closed the node.
+  if (joined.isClosed && !config.network.restrict)
+    throw new NodeError(
+      `the other node is closed, or did not say, and ${config.dir} would admit everybody: set "restrict": true in its hp.cfg, and repeat this command with all HP_P2P_CFG_ variables that the node had`
+    )
   return joined
 }
 
@@ -103,8 +112,13 @@ async function takeProgram(config: NodeConfig, draft: string, joined: Joined, { 
 
 async function takeLedgers(dir: string, draft: string): Promise<void> {
   const [from, to] = [contractPaths(draft), contractPaths(dir)]
-  // How far the webhooks had come is lost, as after a restore.
-  await withLedgerStore(draft, (store) => writeStored(store, RESTORED_MS_META, 0))
+  await withLedgerStore(draft, async (store) => {
+    // How far the webhooks had come is lost, as after a restore.
+    await writeStored(store, RESTORED_MS_META, 0)
+    // So are the guests. The relay through which the node has come back may be one, and the validators' only link.
+    const own = await readInviterKeys(store)
+    await writeHeld(store, { own, listed: [], others: [], sinceMs: 0, seq: store.tip().seq })
+  })
   if (await exists(join(from.hist, 'format'))) await rename(join(from.hist, 'format'), join(to.hist, 'format'))
   await removeAll(to.ledgers)
   await rename(from.ledgers, to.ledgers)

@@ -292,11 +292,12 @@ class Restore {
         )
       else if (skippedFrom) notes.push(`the ledgers before ${first} are left out: \`history\` no longer covers them`)
       const { approvals, guests, ofOthers } = await this.#restoreMetas(store, notes)
-      const { observers: listed, restrict } = config.network
+      const listed = config.network.restrict ? config.network.observers : []
       // A node with a new key was nobody's host.
       const hosted = isNewKey ? [] : [...guests, ...(manifest.heldGuests ?? [])]
-      const own = [...new Set([...(restrict ? listed : []), ...hosted])]
-      await writeHeld(store, { own, others: [...manifest.observers, ...ofOthers], sinceMs: Date.now() })
+      const others = [...manifest.observers, ...ofOthers]
+      await writeHeld(store, { own: hosted, listed, others, sinceMs: Date.now(), seq: tip })
+      const own = [...new Set([...listed, ...hosted])]
       const holds = { guests: own, integrations: await holdIntegrations(this.#dir, notes) }
       const paths = contractPaths(this.#dir)
       await restorePeers(paths.hist, manifest.peers ?? {})

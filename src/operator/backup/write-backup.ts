@@ -198,7 +198,8 @@ async function writePinned(
   const write = async (archive: ArchiveWriter): Promise<string[]> => {
     const observers = (options.observers ?? []).slice(0, OBSERVERS_MAX)
     const notes = [...settings.notes]
-    const peers = await savePeers?.().catch((error: unknown) => {
+    // A backup without keys is for outsiders, who must not learn where the nodes are.
+    const peers = await (keys ? savePeers?.() : undefined)?.catch((error: unknown) => {
       notes.push(`it lacks the peers' addresses and the bans, which cannot be read: ${messageOf(error)}`)
       return undefined
     })

@@ -117,7 +117,8 @@ export function parseRecords(text: string): Integration[] {
 function parseRecord(record: unknown, index: number): Integration {
   const damaged = new IntegrationError(`integration ${index + 1} is damaged`)
   if (!isJsonObject(record)) throw damaged
-  const { name, seed, tokenHash, addedMs } = record
+  const { name, seed, addedMs } = record
+  const tokenHash = (record.isHeld === true && record.heldTokenHash) || record.tokenHash
   // Releases 0.9 to 0.12 stored a webhook with `api` under this name.
   const webhook = record.apiWebhook ?? record.webhook
   if (!matches(seed, HEX_32) || !matches(tokenHash, HEX_32) || typeof addedMs !== 'number') throw damaged

@@ -28,7 +28,14 @@ const WEBHOOKS_MAX = 200
 const hashOf = (token: string): string => hash('sha256', token)
 const createSecret = (): string => `whsec_${randomBytes(32).toString('base64')}`
 
-const formatRecords = (all: readonly Integration[]): string => `${JSON.stringify({ integrations: all }, null, 2)}\n`
+/** Release 0.13 ignores `isHeld`. So that a rollback revives no token, it finds a hash that no token has. */
+function toRecord(integration: Integration): object {
+  const { isHeld, tokenHash } = integration
+  return isHeld ? { ...integration, tokenHash: hashOf(`held ${tokenHash}`), heldTokenHash: tokenHash } : integration
+}
+
+const formatRecords = (all: readonly Integration[]): string =>
+  `${JSON.stringify({ integrations: all.map(toRecord) }, null, 2)}\n`
 
 /** `before` is missing after `add`, and `after` after `remove`. */
 export type IntegrationListener = (change: { before?: Integration; after?: Integration }) => void

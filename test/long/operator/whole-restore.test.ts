@@ -107,7 +107,8 @@ it("waits for an observer's newer backup, and goes on from it", async () => {
   expect(await answer).toBe('102\n')
   // The archive may have been expelled since the validators' backups, so it has given its ledgers, and got none.
   const { dir } = cluster.node(0)
-  const held = await cluster.node(0).waitFor('the end of the visit', ({ peers }) => peers === 1)
+  // It stays connected, because it might be a relay.
+  const held = await cluster.node(0).waitFor('later ledgers', ({ peers, seq }) => peers === 2 && seq > archiveTip + 2)
   expect(held.conditions.map(({ code }) => code)).toContain('restore-holds')
   expect((await adminRequest(archive.dir, '/v1/status')).seq).toBe(archiveTip)
   await callJson(['peers', 'admit', dir, archive.publicKey])

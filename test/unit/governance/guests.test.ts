@@ -6,11 +6,13 @@ import { Guests } from '../../../src/governance/guests.ts'
 import { Invitations } from '../../../src/governance/invitations.ts'
 import { type ClaimStage, createClaim, encodeClaim, encodeIntroduction } from '../../../src/governance/join/claims.ts'
 import { GuestLists, OBSERVERS_MAX, saveInviter } from '../../../src/governance/join/guest-lists.ts'
+import { HeldGuests } from '../../../src/governance/join/held-guests.ts'
 import type { Network } from '../../../src/network/index.ts'
 import { examineExposure } from '../../../src/operator/diagnosis/risks.ts'
-import { expelGuest, viewGuests } from '../../../src/operator/guests.ts'
+import { admitGuest, expelGuest, viewGuests } from '../../../src/operator/guests.ts'
 import type { NodeView } from '../../../src/operator/node-view.ts'
 import { ConfigDates } from '../../../src/storage/ledger/config-dates.ts'
+import { type Held, writeHeld } from '../../../src/storage/ledger/index.ts'
 import { GENESIS } from '../storage/ledger/chain.ts'
 
 type Handler = (request: Uint8Array, from: string) => Promise<Uint8Array>
@@ -45,6 +47,8 @@ class Node {
   }
   approvals!: Approvals
   guests!: Guests
+  held!: HeldGuests
+  observers: string[] = []
   invitations!: Invitations
   #life = new AbortController()
   #isClosed = true
@@ -68,7 +72,15 @@ class Node {
     } as unknown as Network
     this.approvals = await Approvals.load(ledgers, chain.agreed)
     const lists = await GuestLists.open({ self: key, ledgers, chain }, this.approvals.additions)
-    this.guests = new Guests({ lists, chain, isClosed, signal: this.#life.signal, log: pino({ level: 'silent' }) })
+    this.held = await HeldGuests.open({ ledgers, chain, observers: this.observers })
+    this.guests = new Guests({
+      lists,
+      held: this.held,
+      chain,
+      isClosed,
+      signal: this.#life.signal,
+      log: pino({ level: 'silent' })
+    })
     this.invitations = await Invitations.open({ networkId, ledgers, chain, network })
     await this.guests.connect(network, this.invitations)
     up.add(this)
@@ -77,13 +89,24 @@ class Node {
   /** What the operator's commands see of this node. */
   get view(): NodeView {
     const { approvals, guests, invitations, chain, key } = this
-    const config = { network: { restrict: this.#isClosed, observers: [] }, contract: {} }
+    const config = { network: { restrict: this.#isClosed, observers: this.observers }, contract: {} }
     const parts = {
+      heldGuests: this.held,
+      engine: { status: { isValidator: chain.isValidator(key) } },
       network: { connected: () => [] },
       programs: { settingsOr: () => [] },
       log: pino({ level: 'silent' })
     }
     return { ...parts, approvals, guests, invitations, chain, config, publicKey: key } as unknown as NodeView
+  }
+
+  /** Starts as a restore leaves a node: without guests, and with these holds. */
+  async restore(held: Partial<Held>): Promise<void> {
+    this.#metas.clear()
+    await writeHeld(this.ledgers, { own: [], listed: [], others: [], sinceMs: 0, seq: 0, ...held })
+    await this.start()
+    for (const node of this.up) if (node !== this) node.listeners.get('peer:ready')?.({ publicKey: this.key })
+    await pass()
   }
 
   stop(): void {
@@ -406,5 +429,53 @@ describe('a relay of the inviter', () => {
     expect(node.guests.has(bob)).toBe(hasGrace)
     await pass(12)
     expect(node.guests.has(bob)).toBe(false)
+  })
+})
+
+describe('a restored validator', () => {
+  it('takes no guest from its peers and gives none back, until its operator has settled all', async () => {
+    const { host, other, admitting } = await createPair('observer')
+    const [relay, expelled] = [ann, bob]
+    await host.guests.setObserver(relay, true)
+    await host.restore({ own: [relay, expelled] })
+    expect([admitting(relay), admitting(expelled)]).toEqual([
+      [false, true],
+      [false, false]
+    ])
+    await host.changeValidators(host.chain.agreed.unl)
+    await other.changeValidators(other.chain.agreed.unl)
+    expect(host.held.has(relay)).toBe(true)
+    await expect(expelGuest(host.view, relay)).rejects.toThrow(/other nodes may admit it until/)
+    await expelGuest(host.view, expelled)
+    await pass()
+    expect([host.held.has(relay), other.guests.has(relay)]).toEqual([false, false])
+  })
+
+  it("holds another's guest until that host has sent its whole list", async () => {
+    const { host, other } = await createPair('observer')
+    await host.restore({ own: [ann] })
+    await other.restore({ others: [ann] })
+    expect(other.held.has(ann)).toBe(true)
+    await expelGuest(host.view, ann)
+    await pass()
+    expect(other.held.has(ann)).toBe(false)
+  })
+
+  it('makes no guest of a confirmed node that only hp.cfg lists', async () => {
+    const { host, other } = await createPair('observer')
+    host.observers = [ann]
+    await host.restore({ listed: [ann] })
+    await expect(expelGuest(host.view, ann)).rejects.toThrow(/hp.cfg lists it/)
+    expect(host.held.has(ann)).toBe(true)
+    await admitGuest(host.view, ann)
+    await pass()
+    expect([host.held.has(ann), other.guests.has(ann)]).toEqual([false, false])
+  })
+
+  it('holds no observer that has come into hp.cfg since', async () => {
+    const { host } = await createPair('observer')
+    host.observers = [ann]
+    await host.restore({ others: [ann, bob], sinceMs: Date.now() })
+    expect([host.held.has(ann), host.held.has(bob)]).toEqual([false, true])
   })
 })

@@ -924,8 +924,8 @@ it('holds the guests of all validators, also in the next backup, and names the c
   await restoreBackup(fileOf('guests'), fileOf('restored'))
   await withLedgerStore(fileOf('restored'), async (ledgers) => {
     expect((await GuestLists.open({ self, chain, ledgers })).permanent()).toEqual([])
-    const held = await HeldGuests.open({ chain, ledgers })
-    expect([held.own, held.mayConnect(own), held.mayConnect(hosted)]).toEqual([[own], true, true])
+    const held = await HeldGuests.open({ chain, ledgers, observers: [] })
+    expect([held.own, held.has(own), held.has(hosted)]).toEqual([[own], true, true])
     expect(Buffer.from((await ledgers.getMeta(RESTORED_META)) ?? []).toString()).toContain(observer)
   })
   await backupDirectory(fileOf('restored'), fileOf('next'))
@@ -938,6 +938,10 @@ it('holds the integrations until each is confirmed or renewed', async () => {
   await writeBackup(node, fileOf('backup'))
   const { dir, holds } = await restoreBackup(fileOf('backup'), fileOf('restored'))
   expect(holds.integrations).toEqual(['erp', 'crm', 'old'])
+  // Release 0.13 reads only this field.
+  expect(await readFile(join(dir, 'cfg/integrations.json'), 'utf8')).not.toContain(
+    `"tokenHash": "${before.get('erp').tokenHash}"`
+  )
   await callJson(['integration', 'edit', dir, 'erp', '--confirm'])
   await callJson(['integration', 'renew', dir, 'crm'])
   const after = await IntegrationStore.open(dir)
@@ -958,6 +962,9 @@ it("has the peers' addresses, the bans and the node's name", async () => {
   const { dir } = await restoreBackup(fileOf('backup'), fileOf('restored'))
   expect(await saveStoppedPeers(contractPaths(dir).hist, [], log)).toEqual(peers)
   expect(await readDefaultName(dir)).toBe('north')
+  await backupDirectory(node.dir, fileOf('keyless'), { keys: false })
+  const auditor = await restoreBackup(fileOf('keyless'), fileOf('auditor'))
+  expect(await saveStoppedPeers(contractPaths(auditor.dir).hist, [], log)).toEqual({})
 })
 
 it("counts no backup without the key or the program, and none of the console's", async () => {
