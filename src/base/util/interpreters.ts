@@ -63,7 +63,7 @@ export function askInterpreter(path: string, cwd = '/', variables: Record<string
 }
 
 /**
- * A sandbox shows the lib/ beside an interpreter's bin/. For a link in ~/.local/bin, as uv makes it, that would be the
+ * A sandbox shows the lib/ beside an interpreter's bin/. For a link in a folder such as ~/tools/bin, that would be the
  * user's own. Only a virtual environment needs its link, by which Python finds it.
  */
 function skipLinkInHome(path: string): string {

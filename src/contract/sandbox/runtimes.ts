@@ -65,6 +65,7 @@ export function findRuntimes(programs: string[], dir: string, granted: readonly 
   const files = all.filter((path) => !isLink(path) && kindOf(path) !== null)
   const parts = prefixesOf(all)
     .filter((prefix) => ![prefix, realPathOrNull(prefix) ?? prefix].some((path) => isWithin(path, realDir ?? dir)))
+    .filter((prefix) => !isPersonal(prefix) || holdsProgram(prefix, files))
     .flatMap(partsOf)
   const asked = [...[...files, ...parts].filter(isMissing), ...granted]
   // bwrap cannot mount on a symlink in a folder that it already shows. Such a link works once its target is shown.
@@ -124,9 +125,17 @@ function basePythonOf(prefix: string): string[] {
 }
 
 /** A home with a bin/ is no installation, and ~/.local/share holds keyrings and the data of all applications. */
+const isPersonal = (prefix: string): boolean =>
+  holdsHome(prefix) || basename(realPathOrNull(prefix) ?? prefix) === '.local'
+
+/** A link in ~/.local/bin to an installation elsewhere, as uv makes it, needs nothing of ~/.local/lib. */
+function holdsProgram(prefix: string, files: string[]): boolean {
+  const folders = ['bin', ...LIBRARIES].flatMap((name) => realPathOrNull(join(prefix, name)) ?? [])
+  return files.some((file) => liesInAny(file, folders))
+}
+
 function partsOf(prefix: string): string[] {
-  const isPersonal = holdsHome(prefix) || basename(realPathOrNull(prefix) ?? prefix) === '.local'
-  const isInstallation = !isPersonal && MARKS.some((name) => kindOf(join(prefix, name)) !== null)
+  const isInstallation = !isPersonal(prefix) && MARKS.some((name) => kindOf(join(prefix, name)) !== null)
   return [...LIBRARIES, ...(isInstallation ? DATA : [])]
     .map((name) => join(prefix, name))
     .filter((path) => realPathOrNull(path) !== null && !holdsHome(path))

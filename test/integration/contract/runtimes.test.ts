@@ -167,6 +167,21 @@ describe('the files of a runtime', () => {
     expect(shownFor(root, `${prefix}/bin/tool`)).toEqual([`${prefix}/bin/tool`, `${prefix}/lib`])
   })
 
+  it.each(['home', 'home/.local'])('are none of %s, if it only has a link to them', (prefix) => {
+    const uv = 'home/.local/share/uv/3.15'
+    const root = makeTree({
+      ...{ [`${uv}/bin/python3`]: '', [`${uv}/lib/a`]: '', [`${prefix}/lib/secret`]: '' },
+      ...{ [`${prefix}/bin/python3`]: `->ROOT/${uv}/bin/python3`, 'usr/bin/python3': `->ROOT/${prefix}/bin/python3` },
+      ...{ 'v/bin/python3': `->ROOT/${prefix}/bin/python3`, 'v/pyvenv.cfg': `home = ROOT/${prefix}/bin\n` },
+      ...{ [`${prefix}/bin/tool`]: '->../lib/node_modules/tool/cli', [`${prefix}/lib/node_modules/tool/cli`]: '' }
+    })
+    vi.stubEnv('HOME', join(root, 'home'))
+    onCleanup(() => void vi.unstubAllEnvs())
+    expect(shownFor(root, 'v/bin/python3')).toEqual([`${uv}/bin/python3`, 'v/pyvenv.cfg', `${uv}/lib`])
+    expect(shownFor(root, 'usr/bin/python3')).toEqual([`${uv}/bin/python3`, `${uv}/lib`])
+    expect(shownFor(root, `${prefix}/bin/tool`)).toEqual([`${prefix}/lib`])
+  })
+
   it('include the Python from which an environment was copied', () => {
     const root = makeTree({
       'env/bin/python': '',
