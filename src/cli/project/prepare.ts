@@ -197,7 +197,8 @@ async function findBin(folder: string): Promise<string> {
 async function fitCommand(path: string, isSingle: boolean, listing: Listing, options: PrepareOptions) {
   const { binary, args, settings } = options.replaces ?? NO_COMMAND
   const current = { binary, args, ...(settings && { settings }) }
-  const command = await applyOptions(isSingle ? await commandForFile(path, current) : current, options, path, listing)
+  const applied = await applyOptions(isSingle ? await commandForFile(path, current) : current, options, path, listing)
+  const command = await pinPython(applied, null, options.replaces)
   const remedy = 'name the command with --binary and --binargs'
   checkCommand(command, listing, remedy, isAdapter(options.adapter))
   checkNamesProgram(command, remedy)

@@ -82,6 +82,17 @@ describe.each(['none', 'stdio'])("a project's python3, with the adapter %s,", (a
 })
 
 it.each([
+  ['node', 'python3.98'],
+  ['python3.97', 'python3.97'],
+  ['python3', 'python3']
+])('`deploy FILE --binary python3` in the place of %s runs on %s', async (binary, pinned) => {
+  await makeHome('bin', { 'bin/python3': reporting('3.98.1'), 'bin/python3.97': reporting('3.97.2') })
+  const file = join(writeTree(await makeTempDir(), { 'main.py': '' }), 'main.py')
+  const options = { workDir: await makeTempDir(), binary: 'python3', replaces: { binary, args: ['bin/old'] } }
+  expect((await prepareProgram(file, options)).manifest).toMatchObject({ binary: pinned, args: ['bin/main.py'] })
+})
+
+it.each([
   ['3.98.1', '3.98'],
   ['3.9.2', '3.15']
 ])('`init` under Python %s makes a project for %s', async (own, written) => {
