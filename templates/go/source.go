@@ -10,6 +10,6 @@ import (
 // another folder, add its files to the pattern. Every node gets these files with the program.
 //
 //go:embed *.go
-var source embed.FS
+var embeddedSource embed.FS
 
-func init() { hp.Source = source }
+func init() { hp.Source = embeddedSource }

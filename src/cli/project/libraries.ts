@@ -1,5 +1,5 @@
 /** The files of this package that projects hold as copies. A copy needs no registry, and is the same on every node. */
-import { readFile } from 'node:fs/promises'
+import { readdir, readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { isOldLibrary } from '../../base/compat/old-libraries.ts'
 import { makeDurable, replaceFile } from '../../base/util/durable-file.ts'
@@ -12,6 +12,7 @@ export type ProjectFiles = Map<string, string>
 /** The place of the npm package `hp-p2p` in a project, whose package.json names it as `file:` and this path. */
 export const VENDORED = 'vendor/hp-p2p'
 const TYPES = 'dist/library/types'
+const GO_SOURCE = 'source.go'
 
 /** Files of this package by their place in the project. The first one shows that a project has this library. */
 const COPIES = {
@@ -67,9 +68,27 @@ async function findLibraries(project: string): Promise<LibraryName[]> {
   return names
 }
 
+/**
+ * Migrations in Go need the template's source.go. It gives every node the program's text, so only a project with
+ * migrations gets it. The file is then the project's own, and is never replaced.
+ */
+async function renderMissingGoSource(project: string): Promise<ProjectFiles> {
+  const names = (await readdir(project)).filter((name) => name.endsWith('.go'))
+  const texts = await Promise.all(names.map((name) => readFile(join(project, name), 'utf8').catch(() => '')))
+  const hasSource =
+    names.some((name) => name.toLowerCase() === GO_SOURCE) || texts.some((text) => /\bhp\.Source\b/.test(text))
+  const main = texts.find((text) => /^package main\b/m.test(text) && /\bMigrations\s*[:=]/.test(text))
+  const library = main?.match(/"[^"\s]+\/hp"/)?.[0]
+  if (hasSource || library === undefined) return new Map()
+  const template = await readOwn(`templates/go/${GO_SOURCE}`)
+  return new Map([[GO_SOURCE, template.replace('"contract/hp"', () => library)]])
+}
+
 /** Gives a project this release's copies of the libraries that it uses. */
 export async function updateLibraries(project: string) {
-  return await writeCopies(project, await renderLibraries(await findLibraries(project)))
+  const names = await findLibraries(project)
+  const added = names.includes('go') ? await renderMissingGoSource(project) : []
+  return await writeCopies(project, new Map([...(await renderLibraries(names)), ...added]))
 }
 
 export async function writePackage(folder: string) {
