@@ -30,7 +30,15 @@ const CASES: Record<Language, string[][]> = {
       '() => {\r\n  Object({\n    a: "k;m".split(","),\n    b: [1, 2,],\n  });\n}',
       "() => { Object({ 'a': 'k;m'.split(';'), b: [1, 2] }) }",
       "() => { Object({ 'a': 'k;m'.split(','), b: [12] }) }"
-    ]
+    ],
+    [
+      '() => { do { if (Date) Date(); else return; } while (!Date); Object(Date); [1].at(0); return Date(); }',
+      '() => {\n do {\n if (Date)\n Date()\n else return\n } while (!Date)\n Object(Date)\n ;[1].at(0)\n return Date()\n}',
+      '() => { do { if (Date) Date(); else return; } while (!Date); Object(Date); [1].at(0); return\nDate(); }',
+      '() => { do { if (Date) Date(); else; return; } while (!Date); Object(Date); [1].at(0); return Date(); }',
+      '() => { do { if (Date) Date(); else return; } while (!Date); Object(Date)\n[1].at(0); return Date(); }'
+    ],
+    ['() => { if (Date()) Date() }', '() => { if (Date())\n Date(); }', '() => { if (Date()); Date() }']
   ],
   python: [
     SQL_CASE,
@@ -72,6 +80,7 @@ async function openProject() {
   return { dir, deploy }
 }
 
+const UNCLOSED = sql('create table a(x); /* note\ncreate table b(x);')
 const EDITED = /^migration 1 is not what ran/
 
 for (const language of ['node', 'python'] as const) {
@@ -100,6 +109,10 @@ for (const language of ['node', 'python'] as const) {
       [sql('select 1;\r\n\r\0\n\0s\0'), 'zero byte'],
       [sql('select 1; /* One.\nselect 2'), 'never closed'],
       [sql('-- One.\rselect 1'), 'CR alone'],
+      ...(language === 'node'
+        ? [`(ledger) => ledger.db.exec(${UNCLOSED})`, `(ledger) => ledger.db.prepare(${UNCLOSED}).run()`]
+        : [`lambda ledger: ledger.db.executescript(${UNCLOSED})`, `lambda ledger: ledger.db.execute(${UNCLOSED})`]
+      ).map((step) => [step, 'never closed']),
       [language === 'node' ? 'function* () {}' : 'def step(_): yield', 'generator'],
       [language === 'node' ? '() => new Error()' : 'lambda _: ValueError()', '']
     ])('fails if it would not run whole: %s', async (step, words) => {

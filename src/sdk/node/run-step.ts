@@ -1,14 +1,11 @@
 /** Runs one migration. A step runs only once, so it fails wherever a part of it would be left out without an error. */
 import type { Ledger, ServeOptions } from './api.ts'
 import { loadBuiltin } from './builtins.ts'
-import { findRunawayComment } from './db/sql-text.ts'
 
 type Step = NonNullable<ServeOptions['migrations']>[number]
 
 export async function runStep(step: Step, ledger: Ledger): Promise<void> {
   if (typeof step === 'string') {
-    const flaw = findRunawayComment(step)
-    if (flaw !== null) throw new SyntaxError(`SQLite would skip the SQL after ${flaw}`)
     ledger.db.exec(step)
     return
   }

@@ -21,10 +21,15 @@ const STEP_PATTERN = /\/(?:\\.|\[(?:\\.|[^\\\]\n])*\]|[^\\/[\n])+\//y
 const BEFORE_STEP_PATTERN = /^(?:[(,=:[!&|?{;>]|return|)$/
 const STEP_NAME = /^(?!(?:if|in|do|of)$)[A-Za-z_$\u0080-\uffff]/
 const BUNDLERS_ENDING = /\$?\d[$\d]*$/
+/** A line break after one of these ends the statement. */
+const STEP_JUMP = /^(?:return|break|continue|yield)$/
 /** No more names than this are tried with and without their ending. */
 const RENAMED_NAMES_MAX = 6
 
-function tokenizeStep(source: string): string[] {
+const isStepJump = (tokens: string[], at: number): boolean => STEP_JUMP.test(tokens[at] ?? '') && tokens[at - 1] !== '.'
+
+/** @param marksEnds adds the semicolon that a line break after `return` stands for */
+function tokenizeStep(source: string, marksEnds: boolean): string[] {
   const tokens: string[] = []
   /** For each open brace, whether a template goes on after it. */
   const braces: boolean[] = []
@@ -43,13 +48,14 @@ function tokenizeStep(source: string): string[] {
     }
     at += token.length
     if (!isLayout) tokens.push(token)
+    else if (marksEnds && /[\r\n]/.test(token) && isStepJump(tokens, tokens.length - 1)) tokens.push(';')
   }
   return tokens
 }
 
 /** Yields each token, and whether it is a name that a bundler may change. `{ DAY: DAY2 }` counts as `{ DAY2 }`. */
-function* readStep(source: string): Generator<[token: string, isName: boolean]> {
-  const tokens = tokenizeStep(source)
+function* readStep(source: string, marksEnds = false): Generator<[token: string, isName: boolean]> {
+  const tokens = tokenizeStep(source, marksEnds)
   for (let at = 0; at < tokens.length; at++) {
     const [token, before, value = ''] = [tokens[at] as string, tokens[at - 1], tokens[at + 2]]
     const isKey = (before === '{' || before === ',') && tokens[at + 1] === ':'
@@ -65,12 +71,39 @@ function lastingPartOf(name: string): string {
   return stem.length > 2 ? stem : ''
 }
 
-/** Leaves out what a formatter changes: semicolons, trailing commas, the kind of quotes, and those around a key. */
+/** Returns the places of the semicolons without which the code would mean something else. No formatter changes those. */
+function findNeededSemicolons(tokens: string[]): Set<number> {
+  const needed = new Set<number>()
+  // The `while (…)` that ends a `do` has no body, and its semicolon is optional.
+  const head = tokens.includes('do') ? /^(?:if|for)$/ : /^(?:if|for|while)$/
+  const open: number[] = []
+  let bodyAt = -1
+  for (const [at, token] of tokens.entries()) {
+    if (token === '(' || token === '{') open.push(at)
+    else if (token === ')' || token === '}') {
+      const start = open.pop() ?? 0
+      if (token === ')' && head.test(tokens[start - 1] ?? '') && tokens[start - 2] !== '.') bodyAt = at + 1
+    } else if (token === 'else' && tokens[at - 1] !== '.') bodyAt = at + 1
+    else if (token === ';') {
+      let next = at + 1
+      while (tokens[next] === ';') next++
+      const isInLoopHead = tokens[open.at(-1) ?? -1] === '('
+      const endsJump = isStepJump(tokens, at - 1) && tokens[next] !== '}'
+      const partsExpressions = /^[([`]/.test(tokens[next] ?? '') && !/^[{};:]$/.test(tokens[at - 1] ?? '')
+      if (at === bodyAt || isInLoopHead || endsJump || partsExpressions) needed.add(at)
+    }
+  }
+  return needed
+}
+
+/** Leaves out what a formatter changes: optional semicolons, trailing commas, the kind of quotes, and those around a key. */
 export function listTokensOfFunction(source: string): string[] {
-  const tokens = [...readStep(source)]
+  const tokens = [...readStep(source, true)]
+  const semicolons = findNeededSemicolons(tokens.map(([token]) => token))
   return tokens.flatMap(([token, isName], at) => {
     const [before = '', after = ''] = [tokens[at - 1]?.[0], tokens[at + 1]?.[0]]
-    if (token === ';' || (token === ',' && /^[)\]}]$/.test(after))) return []
+    if (token === ';' && !semicolons.has(at)) return []
+    if (token === ',' && /^[)\]}]$/.test(after)) return []
     if (isName) return lastingPartOf(token)
     if (!/^["']/.test(token)) return token
     const isKey = /^[{,]$/.test(before) && after === ':'

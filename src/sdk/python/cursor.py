@@ -6,8 +6,10 @@ import math
 from collections.abc import Callable, Iterable
 from functools import lru_cache
 
+from .limits import Refusal
 from .session import _Session
 from .sql_plan import _Plan, _sqlite_error, _statements_of
+from .step_tokens import _find_runaway_comment
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -16,6 +18,12 @@ if TYPE_CHECKING:
 
 # The plans of shorter statements are cached. A plan follows from the text alone, so it holds for any schema and connection.
 _KEPT_SQL_LENGTH = 2000
+
+
+def _check_sql_of_step(sql: str) -> None:
+    """A migration runs only once, so no part of its SQL may be left out without an error."""
+    if flaw := _find_runaway_comment(sql):
+        raise Refusal(f"SQLite would skip the SQL after {flaw}")
 
 
 def _check_values(values: Any) -> Any:
@@ -80,6 +88,8 @@ def _cursor_class(factory: Any = None) -> Any:
 
         def executescript(self, script: str, /) -> Cursor:
             session = self._hp_handle._enter()
+            if session.link.use == "migration":
+                _check_sql_of_step(script)
             # As in `sqlite3`, a script first commits. Changes without a BEGIN stay open to `rollback()`.
             if session.BEGUN in session.savepoints:
                 self._hp_handle.commit()
@@ -96,6 +106,8 @@ def _cursor_class(factory: Any = None) -> Any:
             handle, session = self._hp_handle, self._hp_session
             if session.has_ended:
                 raise sqlite3.ProgrammingError("Cannot operate on a closed cursor: its request has ended.")
+            if session.link.use == "migration":
+                _check_sql_of_step(sql)
             plan = plan_of(sql) if len(sql) < _KEPT_SQL_LENGTH else _Plan(sql)
             if (plan.kind == "setting" or plan.kind in plan.CONTROLS) and self.description:
                 # This drops the rows of the last statement. For an empty one, `sqlite3` would repeat the last error.

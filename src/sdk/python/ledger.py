@@ -24,7 +24,6 @@ from .cache import _Cache
 from .request import _request_of
 from .state import State
 from .state_files import _count_migrations
-from .step_tokens import _find_runaway_comment
 from .transaction import _Transaction
 from .tree import _Tree
 from .uploads import _UPLOAD_MARK, _Uploads
@@ -207,8 +206,6 @@ class Ledger:
 
         def migrate(step: str | Callable[[Ledger], object]) -> None:
             """A step runs only once, so it fails wherever a part of it would be left out without an error."""
-            if isinstance(step, str) and (flaw := _find_runaway_comment(step)):
-                raise Refusal(f"SQLite would skip the SQL after {flaw}")
             if isinstance(step, str) and "\0" in step:
                 raise Refusal("SQLite would stop at a zero byte in this SQL: save its file as UTF-8")
             result = self.db.executescript(step) if isinstance(step, str) else _refuse_coroutine(step(self))

@@ -10,7 +10,7 @@ import type { Database } from '../api.ts'
 import { FILE } from '../sqlite-driver.ts'
 import { type Control, isOrdinary, type Ordinary, planOf, type Setting } from './plan.ts'
 import type { DbSession } from './session.ts'
-import { statementsOf } from './sql-text.ts'
+import { findRunawayComment, statementsOf } from './sql-text.ts'
 import { HandleStatement, type Owner } from './statement.ts'
 import { type Callback, callDriver, checkSqlText, exactFunction, exactStep } from './values.ts'
 
@@ -89,13 +89,22 @@ export class Handle implements Database {
     }
   }
 
+  /** A migration runs only once, so no part of its SQL may be left out without an error. */
+  #checkComments(sql: unknown): void {
+    if (typeof sql !== 'string' || this.#enter().link.use !== 'migration') return
+    const flaw = findRunawayComment(sql)
+    if (flaw !== null) throw new SyntaxError(`SQLite would skip the SQL after ${flaw}`)
+  }
+
   prepare<Row>(sql: string, ...options: unknown[]): HandleStatement<Row> {
+    this.#checkComments(sql)
     return new HandleStatement(this.#owner, sql, options, this.#keepsBigInts)
   }
 
   exec(script: string): this {
     if (typeof script !== 'string') throw new TypeError('the SQL must be a string')
     checkSqlText(script)
+    this.#checkComments(script)
     // The script may define a rule with ROLLBACK after its first change.
     if (/(conflict|or|\()\s*rollback/i.test(script)) this.#enter().isolate()
     for (const sql of script.includes(';') ? statementsOf(script) : [script]) {
