@@ -100,15 +100,18 @@ def is_same(a, b):
 const GO: Grammar = {
   leaves:
     list(String.raw`1.5 | "é<\ufffd{}" | uint64(1<<64 - 1) | true | float32(0.1) | int8(-1) | []byte{0, 255} | [2]byte{1, 2}
-    time.Unix(5, 6).UTC() | big.NewInt(7) | netip.MustParseAddr("::1") | struct{}{} | []int(nil)`),
+    time.Unix(5, 6).UTC() | big.NewInt(7) | netip.MustParseAddr("::1") | struct{}{} | []int(nil)
+    struct{ A any; B error }{A: []any{"a", 1.5}} | reading{time.Second}`),
   holders: list(
     'slice($1) | array($1) | named($1) | numbered($1) | pair($1, $2) | embedding($1, $2) | tagged($1) | unset($1)'
   ),
   oddLeaves: list(
-    String.raw`math.NaN() | 1i | "\xff" | errors.New("a") | *big.NewInt(7) | make(chan int) | map[string]int{"\xff": 1}`
+    String.raw`math.NaN() | 1i | "\xff" | errors.New("a") | *big.NewInt(7) | make(chan int) | map[string]int{"\xff": 1}
+    struct{ A interface{ String() string } }{time.Second} | []error{hp.Refusal("a")}
+    struct{ A any }{[]byte{1}} | struct{ A any }{[]any{[]byte{1}}}`
   ),
   oddHolders: list(
-    `private($1, $2) | shadowed($1, $2) | ambiguous($1, $2) | twice($1, $2) | dated($1) | overlaid($1, $2) | anonymous($1)`
+    `private($1, $2) | shadowed($1, $2) | ambiguous($1, $2) | twice($1, $2) | dated($1) | overlaid($1, $2) | anonymous($1) | pointing($1)`
   )
 }
 const goProgram = (values: string[]): string => `package main
@@ -132,6 +135,9 @@ func twice[T, U any](a T, b U) (v struct{ A T; B U "json:\\"A\\"" }) { v.A, v.B 
 func dated[T any](a T) (v struct{ time.Time; A T }) { v.Time, v.A = time.Unix(5, 0).UTC(), a; return }
 func overlaid[T, U any](a T, b U) (v struct{ A T; B int; Rest map[string]U "json:\\",embed\\"" }) { v.A, v.Rest = a, map[string]U{"A": b}; return }
 func anonymous[T any](a T) (v struct{ amount; A T }) { v.amount, v.A = 1, a; return }
+func pointing[T any](a T) (v struct{ *lower[T] }) { v.lower = &lower[T]{a}; return }
+type reading struct{ A interface{ String() string } }
+func (r *reading) UnmarshalJSON([]byte) error { r.A = time.Second; return nil }
 var values = []any{
 ${values.join(',\n')},
 }

@@ -23,6 +23,15 @@ var marshalerTypes = []reflect.Type{
 	reflect.TypeFor[encoding.TextAppender](), reflect.TypeFor[encoding.TextMarshaler](),
 }
 
+var unmarshalerTypes = []reflect.Type{
+	reflect.TypeFor[jsonv2.UnmarshalerFrom](), reflect.TypeFor[json.Unmarshaler](), reflect.TypeFor[encoding.TextUnmarshaler](),
+}
+
+func hasUnmarshaler(kind reflect.Type) bool {
+	pointer := reflect.PointerTo(kind)
+	return pointer.NumMethod() > 0 && slices.ContainsFunc(unmarshalerTypes, pointer.Implements)
+}
+
 func hasMarshaler(kind reflect.Type) bool {
 	return kind.NumMethod() > 0 && slices.ContainsFunc(marshalerTypes, kind.Implements)
 }
@@ -88,11 +97,23 @@ func jsonFieldsOf(kind reflect.Type) []jsonField {
 type lossCheck struct {
 	// A stored value must come back whole, so no field with a value may be left out.
 	isStored bool
+	// Within a type that reads its own JSON, the limits of json.Unmarshal do not apply.
+	readsItself bool
+	// A field of type any is read as such. A map[string]any outside of a struct is often read into a struct.
+	isInStruct, isInAnyField bool
 }
+
+func (c lossCheck) needsUnmarshal() bool { return c.isStored && !c.readsItself }
 
 func (c lossCheck) refuse(value reflect.Value) {
 	if !value.IsValid() {
 		return
+	}
+	if value.Kind() == reflect.Interface && c.needsUnmarshal() && !value.IsNil() {
+		if value.NumMethod() > 0 && !c.isInAnyField {
+			panic(fmt.Sprintf("JSON cannot be read into the interface %v: use a concrete type, or give its holder an UnmarshalJSON", value.Type()))
+		}
+		c.isInAnyField = c.isInStruct
 	}
 	if value.Kind() == reflect.Pointer || value.Kind() == reflect.Interface {
 		c.refuse(value.Elem())
@@ -109,12 +130,18 @@ func (c lossCheck) refuse(value reflect.Value) {
 		}
 		return
 	}
+	if c.needsUnmarshal() && !c.isInAnyField {
+		c.readsItself = hasUnmarshaler(value.Type())
+	}
 	switch value.Kind() {
 	case reflect.String:
 		if !utf8.ValidString(value.String()) {
 			panic(textNotUTF8)
 		}
 	case reflect.Slice, reflect.Array:
+		if c.isInAnyField && value.Kind() == reflect.Slice && value.Type().Elem().Kind() == reflect.Uint8 && !value.IsNil() {
+			panic("JSON would give the bytes in a field of type any back as a string: give the field a concrete type")
+		}
 		// The kinds up to this one are numbers and bool, which JSON keeps or refuses.
 		if item := value.Type().Elem().Kind(); item > reflect.Complex128 {
 			for index := range value.Len() {
@@ -135,12 +162,16 @@ func (c lossCheck) refuse(value reflect.Value) {
 }
 
 func (c lossCheck) refuseFields(value reflect.Value) {
+	c.isInStruct = true
 	fields := jsonFieldsOf(value.Type())
 	for _, field := range fields {
 		member, err := value.FieldByIndexErr(field.Index)
 		switch {
 		case err != nil: // It lies behind an embedded pointer that is nil.
 		case field.omission == "":
+			if c.needsUnmarshal() && !c.isInAnyField && (field.Anonymous || len(field.Index) > 1) {
+				refuseUnexportedPointer(value, field.Index)
+			}
 			if c.refuse(member); field.name == "" {
 				refuseRepeatedNames(value)
 			}
@@ -150,6 +181,16 @@ func (c lossCheck) refuseFields(value reflect.Value) {
 	}
 	if len(fields) > 0 && !slices.ContainsFunc(fields, func(field jsonField) bool { return field.IsExported() || len(field.Index) > 1 }) {
 		panic(fmt.Sprintf("JSON cannot hold a %v: begin the names of its fields with capitals", value.Type()))
+	}
+}
+
+// refuseUnexportedPointer looks on the way to a field for an embedded pointer that json.Unmarshal could not set.
+func refuseUnexportedPointer(value reflect.Value, index []int) {
+	for depth := range index {
+		field := value.Type().FieldByIndex(index[:depth+1])
+		if !field.IsExported() && field.Type.Kind() == reflect.Pointer && !value.FieldByIndex(index[:depth+1]).IsNil() {
+			panic(fmt.Sprintf("JSON cannot be read into the embedded %v of %v: embed it without the pointer", field.Type, value.Type()))
+		}
 	}
 }
 
