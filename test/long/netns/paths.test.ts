@@ -1,3 +1,4 @@
+import { rm } from 'node:fs/promises'
 import { expect, it } from 'vitest'
 import { playTopology } from '../../../scripts/nat-lab/play.ts'
 import type { Story } from '../../../scripts/nat-lab/story.ts'
@@ -41,5 +42,29 @@ describeLab('where a path exists', () => {
       { name: 'c', ip4: null, ip6: true, inviter: 'a', isObserver: true }
     ]
     await playTopology({ isClosed: true, delayMs: 0, machines, event: { kind: 'restart', name: 'c' } })
+  })
+
+  it('a guest that is the only relay still links the validators after its host is restored', async () => {
+    const host: Machine = { name: 'a', ...V4 }
+    const other: Machine = { name: 'c', ip4: null, ip6: true, inviter: 'a', isObserver: true }
+    const machines: Machine[] = [host, { name: 'b', ip4: 'public', ip6: true, inviter: 'a', isObserver: true }, other]
+    const whenFormed = async (story: Story): Promise<void> => {
+      await story.succeed(host, 'unl', 'add', 'a', story.keyOf(other), '--wait')
+      await story.waitFor('an answer of both validators', () => story.isAnswered('c'))
+      await story.succeed(host, 'backup', 'a', 'a.hpb')
+      await story.stop(host)
+      await rm(story.dirOf(host), { recursive: true })
+      await story.succeed(host, 'restore', 'a.hpb', 'a')
+      await story.start(host, 'run', 'a')
+      await story.waitFor('an answer after the restore', () => story.isAnswered('c'))
+      const seq = (await story.status(host))?.seq ?? 0
+      await story.waitFor(
+        'more ledgers',
+        async () => (await story.isAnswered('a')) && ((await story.status(host))?.seq ?? 0) > seq + 20
+      )
+      await story.checkPaths()
+      expect(await story.succeed(host, 'peers', 'guests', 'a')).toContain('held')
+    }
+    await playTopology({ isClosed: true, delayMs: 0, machines }, { whenFormed })
   })
 })
