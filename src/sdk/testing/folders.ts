@@ -2,10 +2,10 @@
  * Gives the contract a real folder to run in. The test harness keeps the state in memory, writes it into a temporary
  * folder for each validator and execution, and reads it back. So no test has to clean up.
  */
+import { randomUUID } from 'node:crypto'
 import {
   lstatSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
   readlinkSync,
@@ -135,7 +135,9 @@ export async function inFolders<Value>(
 ): Promise<Value> {
   const cwd = process.cwd()
   const argv = process.argv
-  const root = mkdtempSync(join(tmpdir(), 'hp-test-'))
+  // With a very long TMPDIR, the mkdtemp of early releases of Node.js 26 would corrupt the heap.
+  const root = join(tmpdir(), `hp-test-${randomUUID()}`)
+  mkdirSync(root, 0o700)
   // A test may set a variable itself, to try another value.
   const added = Object.keys(env).filter((name) => process.env[name] === undefined)
   try {
