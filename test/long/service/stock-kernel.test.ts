@@ -125,7 +125,9 @@ describe('a service on a stock kernel', { ...NEEDS_GUEST, timeout: 1_200_000 }, 
 
     await failAndGoOn('cache 512', 'crashed the program')
     const kernelLog = await guest.run('sudo dmesg')
-    expect(kernelLog).toMatch(/CONSTRAINT_MEMCG,.*,oom_memcg=[^,]*\/hp-p2p@node\.service\/hp-p2p-\w+,.*,task=python3\.15,/)
+    expect(kernelLog).toMatch(
+      /CONSTRAINT_MEMCG,.*,oom_memcg=[^,]*\/hp-p2p@node\.service\/hp-p2p-\w+,.*,task=python3\.15,/
+    )
     expect(kernelLog).toMatch(new RegExp(`memory: usage \\d+kB, limit ${(2 * 128 + 64) * 1024}kB`))
     expect(await showUnit('MainPID')).toBe(pid)
   })

@@ -21,7 +21,9 @@ export function loadPlotter(replacements: readonly Replacement[] = [], sources =
   const plugin: Plugin = {
     name: 'plots',
     setup({ onResolve, onLoad }) {
-      onResolve({ filter: /^\.\/time\.[jt]s$/ }, ({ importer }) => (importer.includes('scenes') ? { path: TIME } : null))
+      onResolve({ filter: /^\.\/time\.[jt]s$/ }, ({ importer }) =>
+        importer.includes('scenes') ? { path: TIME } : null
+      )
       onResolve({ filter: /^\.\/keys\.[jt]s$/ }, ({ importer }) =>
         importer.endsWith('base/crypto/index.ts') ? { path: 'keys', namespace: 'quick' } : null
       )
