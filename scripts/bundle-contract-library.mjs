@@ -1,6 +1,7 @@
 // Makes one file each of the contract library for Node.js, its test harness and their types, because `init` copies them.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { build } from 'esbuild'
+import { CHECK_NODEJS } from './check-nodejs.mjs'
 
 const HEADING = `/**
  * The hp-p2p contract library for Node.js. This file has no dependencies and may be copied (MIT licence).
@@ -19,7 +20,7 @@ const TESTING_HEADING = `/**
  * hp-testing.d.mts describes the calls. docs/testing.md of hp-p2p is the manual.
  */`
 
-for (const [name, js] of Object.entries({ contract: HEADING, testing: TESTING_HEADING })) {
+for (const [name, heading] of Object.entries({ contract: HEADING, testing: TESTING_HEADING })) {
   await build({
     entryPoints: [`src/sdk/${name}.ts`],
     outfile: `dist/sdk/${name}.js`,
@@ -27,7 +28,7 @@ for (const [name, js] of Object.entries({ contract: HEADING, testing: TESTING_HE
     platform: 'node',
     format: 'esm',
     target: 'node26',
-    banner: { js }
+    banner: { js: `${heading}\n${CHECK_NODEJS}` }
   })
 }
 

@@ -13,6 +13,7 @@ import './join-go-library.mjs'
 import './join-python-library.mjs'
 import { LIBRARY_PLUGINS, PLUGINS, VERIFIER_PLUGINS } from './bundle-plugins.mjs'
 import { billOf, findBundled, licensesOf } from './bundled-packages.mjs'
+import { CHECK_NODEJS } from './check-nodejs.mjs'
 import { pruneTypes } from './prune-types.mjs'
 import { stateVersions } from './state-versions.mjs'
 
@@ -113,7 +114,9 @@ await bundleForNode({
 await bundleForNode({
   entryPoints: ['src/adapters/main.ts'],
   outfile: `${OUT}/hp-adapter.mjs`,
-  banner: { js: '// The adapters of hp-p2p, with its contract library (MIT licence). docs/adapters.md is the manual.' }
+  banner: {
+    js: `// The adapters of hp-p2p, with its contract library (MIT licence). docs/adapters.md is the manual.\n${CHECK_NODEJS}`
+  }
 })
 
 // A node lends this to the http adapter for its reads (src/contract/run/read-room.ts).

@@ -74,6 +74,16 @@ it.each([
   expect(String(spawnSync(process.execPath, args).stderr)).toMatch(words)
 })
 
+it.each(['sdk/contract.js', 'sdk/testing.js', 'program/hp-adapter.mjs'])(
+  '%s tells an older Node.js what it needs',
+  (file) => {
+    const fake = "data:text/javascript,Object.defineProperty(process.versions, 'node', { value: '24.16.0' })"
+    const { status, stderr } = spawnSync(process.execPath, ['--import', fake, join(MAIN, '../..', file)])
+    expect(String(stderr)).toMatch(/^This program needs Node.js 26 or later, and .* is 24.16.0\n$/)
+    expect(status).toBe(1)
+  }
+)
+
 it('the build checks the platform first, in syntax that Node.js 12 knows', () => {
   const check = 'src/cli/start/check-platform.cjs'
   const { prepare, build } = JSON.parse(read('package.json')).scripts

@@ -30,7 +30,9 @@ async function makeHome(folder: string, files: Tree): Promise<string> {
   const home = realpathSync(await makeTempDir())
   writeTree(home, Object.fromEntries(Object.entries(files).map(([path, text]) => [path, text.replaceAll('~', home)])))
   vi.stubEnv('HOME', home)
-  vi.stubEnv('PATH', `${join(home, folder)}:${SYSTEM_PATH}`)
+  // The system's folders may have an older Node.js than the adapter needs.
+  writeTree(home, { 'nodejs/node': `-> ${process.execPath}` })
+  vi.stubEnv('PATH', `${join(home, folder)}:${join(home, 'nodejs')}:${SYSTEM_PATH}`)
   return home
 }
 
