@@ -3,7 +3,7 @@
 import { statSync } from 'node:fs'
 import { basename, isAbsolute, resolve } from 'node:path'
 import { adviseOnNotExecutable, findInPath, isExecutable } from '../base/util/executable.ts'
-import { isShim } from '../base/util/interpreters.ts'
+import { describeMissingPython, isShim, pythonVersionIn } from '../base/util/interpreters.ts'
 import { orElse } from '../base/util/thrown.ts'
 import { ContractError } from './errors.ts'
 
@@ -18,6 +18,10 @@ export function resolveBinary(dir: string, binary: string, searchPath: string): 
   const own = isAbsolute(binary) ? binary : resolve(dir, binary)
   const isFile = orElse(() => statSync(own).isFile(), false)
   const found = isFile ? own : binary.includes('/') ? null : findInPath(binary, searchPath)
+  if (found === null && pythonVersionIn(basename(binary)) !== null) {
+    const remedy = "install it, or name another version in the project's .python-version"
+    throw new ContractError('binary-missing', `${describeMissingPython(basename(binary))}: ${remedy}`)
+  }
   if (found === null) {
     throw new ContractError(
       'binary-missing',

@@ -13,6 +13,7 @@ import { acquireNodeLock } from '../../base/system/directory-lock.ts'
 import { makeDurable } from '../../base/util/durable-file.ts'
 import { exists, removeAll } from '../../base/util/files.ts'
 import { listSome } from '../../base/util/format.ts'
+import { pythonVersionIn } from '../../base/util/interpreters.ts'
 import { shellWord } from '../../base/util/shell-word.ts'
 import { CONFIG_KEY_NAMES, CONFIG_KEYS, contractPaths, createContractDir, loadConfig } from '../../config/index.ts'
 import { saveDefaultName } from '../../config/names.ts'
@@ -212,7 +213,9 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
       'The network takes only signed inputs (`unsignedinputs` is off). That cannot change after the first start.'
     )
   for (const warning of config.warnings) printNote(`note: ${warning}`)
-  const missing = ready === null ? ` put the contract's program, executable, at ${binary}, then` : ''
+  const python = pythonVersionIn(basename(binary))
+  const lacking = python === null ? `the contract's program, executable, at ${binary}` : `Python ${python} on the PATH`
+  const missing = ready === null ? ` put ${lacking}, then` : ''
   printLine(
     `Next:${missing} \`hp-p2p run ${shellWord(dir)}\`; add other nodes with \`hp-p2p join\` and \`hp-p2p unl add\`.`
   )

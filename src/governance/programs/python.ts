@@ -4,7 +4,6 @@ import { basename } from 'node:path'
 import {
   askInterpreter,
   describeMissingPython,
-  findInstalledCommand,
   type Interpreter,
   isPython,
   pythonVersionIn
@@ -29,7 +28,7 @@ export function findPythonOf(program: Command, dir: string): string | null {
 /** A program may name any file, and the question runs outside the sandbox. So only an installed Python is asked. */
 export function askInstalledPython(path: string): Interpreter | null {
   const isOfSystem = isInSystem(path) && !STEPS_BACK.test(path) && isInSystem(realPathOrNull(path) ?? '')
-  return isOfSystem || path === findInstalledCommand(basename(path)) ? askInterpreter(path) : null
+  return isOfSystem || path === findNodePython(basename(path)) ? askInterpreter(path) : null
 }
 
 export function describePython(path: string): string {

@@ -8,6 +8,7 @@ import { ADAPTER_FILE } from '../../../src/adapters/options.ts'
 import { findInstalledCommand } from '../../../src/base/util/interpreters.ts'
 import { prepareProgram } from '../../../src/cli/project/prepare.ts'
 import { locateAdaptedPython } from '../../../src/contract/adapted-python.ts'
+import { resolveBinary } from '../../../src/contract/binary.ts'
 import { chooseJoinedCommand, findDeployedBinary } from '../../../src/governance/programs/command.ts'
 import type { ProgramCommand } from '../../../src/governance/programs/manifest.ts'
 import { describePython, findPythonOf } from '../../../src/governance/programs/python.ts'
@@ -81,6 +82,15 @@ describe.each(['none', 'stdio'])("a project's python3, with the adapter %s,", (a
     const missing = [expect.stringContaining("Python 3.99 is not on the node's PATH")]
     expect([notes, (await chooseJoinedCommand(manifest)).warnings]).toEqual([missing, missing])
   })
+})
+
+it('`new` and a start of the program advise installing a missing Python, and name no file', async () => {
+  const contract = { binary: 'python3', binargs: ['bin/main.py'] }
+  const files = { 'contract.json': JSON.stringify(contract), 'bin/main.py': '', '.python-version': '3.99' }
+  const project = writeTree(await makeTempDir(), files)
+  const dir = join(await makeTempDir(), 'node')
+  expect((await callCli(['new', dir, '--binary', project])).stdout).toContain('Next: put Python 3.99 on the PATH, then')
+  expect(() => resolveBinary(dir, join(dir, 'python3.99'), '')).toThrow(/^Python 3.99 is not on .*\.python-version$/)
 })
 
 it.each([
