@@ -37,6 +37,11 @@ export class Conversation {
     return new Conversation(session, await ShownEvents.open(client, show), project)
   }
 
+  /** Pairs each further line with its answer, which alone tells a refusal for the exit code. */
+  async matchAnswers(): Promise<void> {
+    await this.session.matchAnswers(TIMEOUT_MS, false)
+  }
+
   /** Sends a line, as a read if it begins with `/read`, and waits until it is answered. */
   async say(line: string, end = '\n'): Promise<void> {
     const { session } = this

@@ -83,6 +83,7 @@ class DevRun {
       const conversation = await Conversation.open(cluster, this.project, undefined, showPlain)
       hintOnSilence(conversation.session.events, this.project.program.manifest.settings, this.#show)
       const sayAll = async () => {
+        await conversation.matchAnswers()
         let isEmpty = true
         for await (const line of process.stdin.isTTY === true ? [] : this.#piped) {
           isEmpty = false
