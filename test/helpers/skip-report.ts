@@ -38,7 +38,7 @@ function describeSkip(test: TestCase): SkippedTest {
   const reason = (result.state === 'skipped' ? result.note : undefined) ?? test.meta().lack
   return {
     file: test.module.relativeModuleId,
-    name: names.join(' '),
+    name: names.join(' > '),
     reason: reason ?? (test.module.state() === 'failed' ? 'a failure in the same file' : 'the test gives no reason')
   }
 }
