@@ -153,6 +153,14 @@ async function replaceInFile(path: string, ...pairs: [old: string, text: string]
   await writeFile(path, content)
 }
 
+/** The changelog's step for a project that runs on the system's Python. */
+async function moveToOwnPython(project: string): Promise<void> {
+  const path = join(project, 'contract.json')
+  const { binargs, ...rest } = JSON.parse(await readFile(path, 'utf8'))
+  await writeFile(path, JSON.stringify({ ...rest, binary: 'python3', binargs: binargs.slice(1) }))
+  await writeFile(join(project, '.python-version'), '3.15')
+}
+
 /** Today's library must recognise the stored fingerprint of a step, and so refuse a project in which it has moved. */
 async function expectMovedMigration(node: string, project: string, place: number): Promise<void> {
   const { code, stdout, stderr } = await callCli(['deploy', node, project, '--dry-run'])
@@ -257,6 +265,7 @@ describe.each(since(3).filter(isInDepth))('what else release 0.%s has stored', (
     expect(await client.request('three')).toEqual(['one', 'two', 'three'])
     if (since(8).includes(name)) {
       const project = join(base, 'notes')
+      await moveToOwnPython(project)
       await callJson(['init', project, '--libraries'])
       await replaceInFile(join(project, 'bin/contract.py'), [
         'add_table("tag")',
