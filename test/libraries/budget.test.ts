@@ -11,6 +11,7 @@ import { ContractRunner, DEFAULT_LIMITS, type Execution } from '../../src/contra
 import { executeWithRetry } from '../../src/engine/replication/execution/retry-run.ts'
 import { makeTempDir } from '../helpers/cluster.ts'
 import { MISSING_LANGUAGES, needsLanguage } from '../helpers/projects.ts'
+import { findPython } from '../helpers/python.ts'
 import { makeConfig } from '../unit/consensus/helpers.ts'
 
 const COPIES = {
@@ -35,7 +36,8 @@ const [FIRST, SECOND] = ['1'.repeat(64), '2'.repeat(64)]
 async function start(language: keyof typeof COMMANDS, isResident: boolean, budgetMs = 1000) {
   const dir = await makeTempDir()
   await mkdir(join(dir, 'state'))
-  const [binary = '', ...args] = COMMANDS[language]
+  const [command = '', ...args] = COMMANDS[language]
+  const binary = command === 'python3' ? findPython() : command
   const settings = [`budget=${budgetMs}`, `resident=${isResident}`]
   const place = { dir, logDir: join(dir, 'log'), sandbox: { mode: 'off' as const }, log: pino({ level: 'silent' }) }
   const runner = new ContractRunner({ ...place, binary, args, settings, publicKey: FIRST, limits: DEFAULT_LIMITS })

@@ -11,6 +11,7 @@ import { ContractRunner, DEFAULT_LIMITS } from '../../src/contract/index.ts'
 import { executionOf } from '../../src/engine/run/run.ts'
 import { makeTempDir } from '../helpers/cluster.ts'
 import { needsLanguage } from '../helpers/projects.ts'
+import { findPython } from '../helpers/python.ts'
 import { hashOf, makeConfig, makeProposal, TIP } from '../unit/consensus/helpers.ts'
 
 /** Each of these contracts answers `add 1` with the number of requests so far. */
@@ -59,7 +60,8 @@ for (const library of LIBRARIES) {
       for (const isResident of library.modes) {
         const dir = await makeTempDir()
         await mkdir(join(dir, 'state'))
-        const [binary, ...args] = library.command
+        const [command, ...args] = library.command
+        const binary = command === 'python3' ? findPython() : command
         const runner = new ContractRunner({
           binary,
           args,

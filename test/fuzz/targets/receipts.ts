@@ -16,10 +16,10 @@ async function makeReceipts() {
   ])
   network.close({ config: configOf(SIGNERS.slice(1, 2)) })
   const receipts = [...(await network.receipts(ran)), await network.receiptOf(USERS[0]!, 'after a change')]
-  const { hash } = network.recover(SIGNERS.slice(2, 3))
+  const { hash, header } = network.recover(SIGNERS.slice(2, 3))
   network.close({ config: { ...network.config, program: hash } })
   receipts.push(await network.receiptOf(USERS[0]!, 'after a recovery'))
-  return { receipts, options: { network: network.id, recoveries: [hash] } }
+  return { receipts, options: { network: network.id, recoveries: [`${header.seq}:${hash}`] } }
 }
 
 export const receiptTargets = [

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { type CodeOptions, FAILED, startCodeContract } from '../../helpers/code-contract.ts'
 import { NEEDS_LINUX, NEEDS_PYTHON } from '../../helpers/needs.ts'
+import { findPython } from '../../helpers/python.ts'
 import {
   installNodeDatabaseLibraries,
   installPythonDatabaseLibraries,
@@ -125,7 +126,7 @@ const add = (orm, name) => orm.insert(item).values({ name }).run()`
 describe('database libraries in Python', { ...NEEDS_PYTHON, ...OPTIONS }, () => {
   let interpreter: string[] = []
   beforeAll(async () => {
-    interpreter = ['/usr/bin/env', `PYTHONPATH=${await installPythonDatabaseLibraries()}`, 'python3', '-B']
+    interpreter = ['/usr/bin/env', `PYTHONPATH=${await installPythonDatabaseLibraries()}`, findPython(), '-B']
   }, 600_000)
 
   it.each(['NullPool', 'QueuePool', 'SingletonThreadPool'])(

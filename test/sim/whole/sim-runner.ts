@@ -55,6 +55,7 @@ export class SimRunner {
   }
 
   async start(): Promise<void> {}
+  async probeSandbox(): Promise<void> {}
   trackDisk(): void {}
   setLimits(): void {}
   setNplPeers(): void {}
