@@ -364,7 +364,7 @@ describe('a client', () => {
   it('answers no challenge that names a recovery which its user does not', () => {
     expect(read(undefined, [])).toBe(ONE)
     expect(read([ONE, TWO], [TWO, ONE])).toBe(ONE)
-    expect(() => read([ONE, TWO], [ONE])).toThrow(`--recovery ${TWO}`)
+    expect(() => read([ONE, TWO], [ONE])).toThrow(`publish SEQ:${TWO}, accept that with --recovery`)
     expect(() => read(['\x1b[2J'], [])).toThrow('did not send a challenge')
   })
 
