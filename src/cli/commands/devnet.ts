@@ -89,7 +89,7 @@ async function playSample(cluster: Cluster, options: DevnetOptions): Promise<voi
   }
   const session = new UserSession(client, show, lineEndOf(cluster))
   try {
-    await session.matchAnswers(options.timeout * 1000, false)
+    await session.matchAnswers(options.timeout * 1000, { asksOnce: true })
     for (const input of cluster.network.sample) {
       if (!options.json) printLine(`> ${printable(input)}`)
       latest = null

@@ -39,7 +39,7 @@ export class Conversation {
 
   /** Pairs each further line with its answer, which alone tells a refusal for the exit code. */
   async matchAnswers(): Promise<void> {
-    await this.session.matchAnswers(TIMEOUT_MS, false)
+    await this.session.matchAnswers(TIMEOUT_MS, { asksOnce: true })
   }
 
   /** Sends a line, as a read if it begins with `/read`, and waits until it is answered. */

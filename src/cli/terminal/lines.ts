@@ -83,7 +83,7 @@ export function sendLines(session: UserSession, input: NodeJS.ReadableStream, ti
     }
   }
   return runScript(session, async () => {
-    await session.matchAnswers(timeoutMs, true)
+    await session.matchAnswers(timeoutMs, { isAligned: true })
     for await (const [line, end] of readOrSettle()) {
       if (line === '') {
         session.skipLine()
@@ -100,7 +100,7 @@ export function sendLines(session: UserSession, input: NodeJS.ReadableStream, ti
 /** Like `sendLines`, but each input is settled before the next is sent. */
 export function sendOneByOne(session: UserSession, texts: string[], timeoutMs: number): Promise<void> {
   return runScript(session, async () => {
-    const isMatched = await session.matchAnswers(timeoutMs, false)
+    const isMatched = await session.matchAnswers(timeoutMs)
     // A library takes each line of an input for a message.
     for (const line of isMatched ? texts.flatMap((text) => text.split(/\r?\n/).filter(Boolean)) : texts) {
       session.sendLine(line)

@@ -28,8 +28,14 @@ export interface Form {
  * Asks the node whether its contract answers frames. An `hpport` and a node of release 0.12 cannot tell.
  *
  * @param findFailure gives the error with which the connection has ended for good
+ * @param asksOnce takes a node that cannot tell for one without frames
  */
-export async function askForm(line: CallLine, timeoutMs: number, findFailure: () => Error | null): Promise<Form> {
+export async function askForm(
+  line: CallLine,
+  timeoutMs: number,
+  findFailure: () => Error | null,
+  asksOnce: boolean
+): Promise<Form> {
   let reason = 'the node does not answer'
   const ask = async (ending: Ending): Promise<Form> => {
     const signal = toAbortSignal(ending)
@@ -48,6 +54,7 @@ export async function askForm(line: CallLine, timeoutMs: number, findFailure: ()
         })
       })
       if (typeof reply !== 'string') return Object(tryParseJson(decodeText(reply)))
+      if (asksOnce) return {}
       reason = reply
     }
     throw new CliError(`nothing was sent, because ${reason}: try again, or ask another node`)

@@ -145,10 +145,12 @@ export class UserSession {
    * Gives each further line exactly one answer, if the contract has a library. Returns whether it has.
    *
    * @param isAligned shows an output for each line, and no other: the contract's further messages become notices
+   * @param asksOnce is for a network that this command has just started. Its node cannot tell only if the contract does
+   * not run, and then a line shows the cause.
    */
-  async matchAnswers(timeoutMs: number, isAligned: boolean): Promise<boolean> {
+  async matchAnswers(timeoutMs: number, { isAligned = false, asksOnce = false } = {}): Promise<boolean> {
     const line = LINES.get(this.client)
-    const form = line && (await askForm(line, timeoutMs, () => this.#failure))
+    const form = line && (await askForm(line, timeoutMs, () => this.#failure, asksOnce))
     if (form?.frames !== true) return false
     this.isCommand = form.lineEnds === true
     if (isAligned) this.#looseKind = 'notice'
