@@ -43,7 +43,7 @@ export function buildOtherVersion(dir: string, version: Pick<OtherVersion, 'chan
   mkdirSync(dir, { recursive: true })
   cpSync(dist, join(dir, 'dist'), { recursive: true })
   cpSync(join(root, 'package.json'), join(dir, 'package.json'))
-  symlinkSync(resolve(root, 'node_modules'), join(dir, 'node_modules'))
+  for (const folder of ['node_modules', 'templates']) symlinkSync(resolve(root, folder), join(dir, folder))
   for (const { file, from, to } of version.changes) {
     const path = join(dir, 'dist', file)
     const text = readFileSync(path, 'utf8')

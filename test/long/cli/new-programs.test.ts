@@ -49,7 +49,8 @@ describe('new', () => {
     const examples = readExamples()
     expect(examples.length).toBeGreaterThan(1)
     for (const [dir = '', ...options] of examples) {
-      expect(await runNew(dir, ...options)).toMatchObject({ code: 0, err: '' })
+      const err = options.includes(PYTHON) ? expect.stringMatching(/^the program runs on Python 3.*\n$/) : ''
+      expect(await runNew(dir, ...options)).toMatchObject({ code: 0, err })
       expect(await startContract(join(base, dir))).toBe('works\n')
     }
   })
@@ -90,7 +91,8 @@ describe('new', () => {
     execFileSync(PYTHON, ['-m', 'venv', '--without-pip', 'venv'], { cwd: base })
     await writeFile(join(base, 'prefix.py'), 'import sys\nprint(sys.prefix)\n')
     const command = ['--binary', 'venv/bin/python', '--binargs', '-u prefix.py']
-    expect(await runNew('node', ...command)).toMatchObject({ code: 0, err: '' })
+    const err = `the program runs on ${join(base, 'venv/bin/python')}\n`
+    expect(await runNew('node', ...command)).toMatchObject({ code: 0, err })
     expect(await startContract(join(base, 'node'))).toBe(`${join(base, 'venv')}\n`)
     await runNew('adapted', ...command, '--adapter', 'stdio', '--grant', `sandboxpaths=${join(base, 'venv')}`)
     const { args } = (await loadConfig(join(base, 'adapted'))).contract
