@@ -16,10 +16,15 @@ const BUCKETS_S = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30]
 
 /** These collectors cannot be stopped, so all nodes of a process share them, also across restarts. */
 const processMetrics = new Registry()
-collectDefaultMetrics({ register: processMetrics, eventLoopMonitoringPrecision: 20 })
-// These metrics walk every socket, and some of their names break Prometheus' rules.
+collectDefaultMetrics({
+  register: processMetrics,
+  eventLoopMonitoringPrecision: 20,
+  // Its sampler cannot be turned off, and would wake an idle node ten times a second.
+  eventLoopUtilizationTimeout: 2 ** 31 - 1
+})
+// The active handles take a walk over every socket, and names in both groups break Prometheus' rules.
 for (const { name } of processMetrics.getMetricsAsArray()) {
-  if (name.startsWith('nodejs_active_')) processMetrics.removeSingleMetric(name)
+  if (/^nodejs_(active|eventloop_utilization)_/.test(name)) processMetrics.removeSingleMetric(name)
 }
 
 /** Returns the function that renders all metrics in Prometheus' text format. */
