@@ -30,7 +30,7 @@ describe('what an operator is told', () => {
     })
   })
 
-  it('what the node does without, for want of a function of the C library', async () => {
+  it('nothing about a C library without statx, on which the node works', async () => {
     const cluster = await Cluster.create({ contract: 'counter', nodes: 1, config: { roundtime: 200 } })
     const node = cluster.node(0)
     const hook = join(cluster.dir, 'old-library.cjs')
@@ -56,10 +56,7 @@ describe('what an operator is told', () => {
     await cluster.startAll()
     const user = await cluster.connect(0)
     expect(await user.ask('add 1\n')).toBe('1\n')
-    const words = expect.stringMatching(/C library .* lacks statx: users without outputs cost more time/)
-    expect(warningsOf(await node.waitFor('an answer', () => true))).toContainEqual(words)
-    expect(node.warnings().map(({ msg }) => msg)).toContainEqual(words)
-    expect(await examine(node.dir, 'C library')).toMatchObject({ state: 'warning', found: words })
+    expect(warningsOf(await node.waitFor('an answer', () => true)).join()).not.toContain('statx')
   })
 
   it('a directory that is moved while its node runs', async () => {
