@@ -23,6 +23,7 @@ export type {
   NplMessage,
   PartyLineWait,
   PeerChanges,
+  PinnedRefusal,
   ProcessBound,
   ReceivedNplMessage,
   RunnerOptions,

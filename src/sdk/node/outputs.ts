@@ -23,6 +23,10 @@ export class Outputs {
     )
   }
 
+  sizeOf(user: string): number {
+    return this.#sizes.get(user) ?? 0
+  }
+
   /** Adds the data if it fits within `share` of the limits. */
   add(user: string, data: string, share: number): boolean {
     const room = Math.min(

@@ -48,5 +48,6 @@ export {
   type FileNode,
   rootOf,
   rootOfChunk,
+  sameNode,
   type TreeNode
 } from './tree/tree.ts'

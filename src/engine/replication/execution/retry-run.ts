@@ -8,11 +8,12 @@ import { ContractError, type ContractRunner, type Execution, type ExecutionOutco
 import { executeUndoing } from '../../../contract/run/undo.ts'
 import type { StateStore } from '../../../storage/state/index.ts'
 import type { Lifecycle } from '../../lifecycle/lifecycle.ts'
+import { executeWithoutRefusedWrites, type ScannedState } from '../../run/refused-writes.ts'
 import type { StateRepair } from './state-repair.ts'
 
 interface Parts {
   runner: Pick<ContractRunner, 'execute'>
-  state: Pick<StateStore, 'expectWrites'>
+  state: Pick<StateStore, 'expectWrites'> & ScannedState
   stateRepair: Pick<StateRepair, 'rollBack'>
   lifecycle: Pick<Lifecycle, 'isDraining' | 'signal'>
 }
@@ -30,7 +31,8 @@ export async function executeWithRetry(parts: Parts, execution: Execution): Prom
     state.expectWrites()
     return runner.execute(each)
   }
-  const execute = (first: Execution) => executeUndoing(runOnce, rollBack, first)
+  const runUndoing = (each: Execution) => executeUndoing(runOnce, rollBack, each)
+  const execute = (first: Execution) => executeWithoutRefusedWrites({ execute: runUndoing, rollBack, state }, first)
   try {
     const outcome = await execute(execution)
     const isSignalled = outcome.signal === 'SIGKILL' || outcome.signal === 'SIGTERM'
