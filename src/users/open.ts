@@ -16,6 +16,7 @@ import { RequestCalls, TimeCalls } from './index.ts'
 import type { IntegrationStore } from './integrations/store.ts'
 import { ContractReads, type ContractReadsOptions } from './reads/service/contract-reads.ts'
 import type { CutOff } from './reads/types.ts'
+import { Acceptance } from './requests/service/acceptance.ts'
 import { Gate } from './requests/service/gate.ts'
 import { createSignedRequests } from './requests/service/index.ts'
 import { RefusalBudget } from './requests/service/refusal-budget.ts'
@@ -60,10 +61,12 @@ export async function openUsers(options: UsersOptions): Promise<Users> {
     // The first write of an unmodified program's client may be a large file, and that client cannot send another first.
     refusesHuge: () => config.network.restrict && !options.isAdapted()
   })
-  const signed = createSignedRequests({ ...forPart(options, 'requests'), gateway, budget, gate })
+  const acceptance = new Acceptance({ isAdapted: options.isAdapted, outputBytes: () => chain.agreed.ledgerOutputBytes })
+  const signed = createSignedRequests({ ...forPart(options, 'requests'), gateway, acceptance, budget, gate })
   const { requests, results } = signed
   engine.attachUsers({
     settled(settlement, answers, outputs) {
+      acceptance.noteOutputs(outputs.seq, outputs.outputs)
       proofs.settled(outputs)
       results.settled(settlement, answers)
       events.settled(settlement)

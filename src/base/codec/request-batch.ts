@@ -40,6 +40,11 @@ export function isRequestBatch(bytes: Uint8Array): boolean {
   return holdsAt(bytes, 0, PREFIX)
 }
 
+/** Reads only the head of a well-formed batch. */
+export function isRawBatch(bytes: Uint8Array): boolean {
+  return ((bytes[AT.flags] ?? 0) & RAW_FLAG) !== 0
+}
+
 function holdsAt(bytes: Uint8Array, at: number, part: Uint8Array): boolean {
   for (let index = 0; index < part.length; index++) if (bytes[at + index] !== part[index]) return false
   return true

@@ -43,6 +43,14 @@ export function encodeAbout(name: string, type: string, message: Uint8Array): Ui
   return join(new TextEncoder().encode(`${name.replace(/\n/g, ' ')}\n${type.replace(/\n/g, ' ')}\n`), message)
 }
 
+/** Returns null unless the message begins as a step. */
+export function readStepHead(message: Uint8Array): { key: string; verb: string; number: number } | null {
+  if (message[0] !== 0xff) return null
+  const head = String.fromCharCode(...message.subarray(1, UPLOAD.headBytes))
+  const [, key, verb, digits] = /^hp-upload\/1 ([0-9a-f]{32}) (begin|piece|end|cancel) (\d{1,15})\n/.exec(head) ?? []
+  return key === undefined || verb === undefined ? null : { key, verb, number: Number(digits) }
+}
+
 /** Tells whether a message has the step `cancel`, with or without a frame around it. */
 export function isUploadCancel(message: Uint8Array): boolean {
   return (

@@ -73,7 +73,8 @@ export class Store implements State {
   set(key: string, value: unknown): void {
     this.#checkInTime('state.set')
     const json = toStored(value)
-    if (Buffer.byteLength(json) > limits.valueBytes)
+    // A character takes at most three bytes, so most values need no count.
+    if (3 * json.length > limits.valueBytes && Buffer.byteLength(json) > limits.valueBytes)
       throw new Refusal(`the value is too large to store: its JSON may have at most ${limits.valueBytes} bytes`)
     const isUsual = !UNUSUAL.test(json)
     if (!isUsual && hasHugeNumber(json)) throw new RangeError('JSON cannot hold an integer of more than 4,300 digits')

@@ -25,6 +25,10 @@ interface StepAnswer {
   sealed?: unknown
 }
 
+/** The bound on strangers' refused requests lasts longer than any caller waits, so the caller must learn its time. */
+const isLongWait = ({ code, details }: HttpError): boolean =>
+  code === 'too_many' && (details.retryAfterMs ?? 0) > 60_000
+
 export const noUploads = (): HttpError => new HttpError(422, 'no_uploads', NO_UPLOADS)
 
 /** @param inputBytes the largest batch that the node takes */
@@ -52,7 +56,7 @@ export class UploadSender {
   async begin(size: number, about: Uint8Array): Promise<StepAnswer> {
     this.#needsCancel = true
     const answer = await this.#send(`begin ${size}`, about).catch((error: unknown) => {
-      if (!(error instanceof HttpError) || error.code !== 'contract_error') throw error
+      if (!(error instanceof HttpError) || !(error.code === 'contract_error' || isLongWait(error))) throw error
       this.#needsCancel = false
       if (error.message.startsWith(TOO_MANY))
         throw new HttpError(429, 'too_many', `${TOO_MANY}: send fewer at once, and repeat this one`, {
@@ -93,6 +97,7 @@ export class UploadSender {
       const answered = await this.user.submit(message).catch((error: unknown) => {
         if (!(error instanceof HttpError) || !(TRANSIENT.includes(error.status) || error.code === 'key_reused'))
           throw error
+        if (isLongWait(error)) throw error
         return { code: error.code }
       })
       if ('answers' in answered) {

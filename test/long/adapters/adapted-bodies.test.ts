@@ -20,6 +20,7 @@ const PROJECT = {
   'bin/app.cjs': `
 const [fs, { pipeline }] = [require('fs'), require('stream/promises')]
 require('http').createServer(async (request, response) => {
+  if (request.url === '/private') return request.resume().on('end', () => response.writeHead(401).end())
   if (request.method === 'PUT') {
     await pipeline(request, fs.createWriteStream('body'))
     fs.writeFileSync('meta', request.headers['x-amz-meta-order_id'] + ' ' + request.headers.hp_user)
@@ -52,6 +53,19 @@ it('stores a gzip object with its metadata, and carries 100 MiB both ways', { ti
     await network.settle()
     expect(hash('sha1', (await ask('/fetch', { method: 'POST' })).subarray(16))).toBe(hash('sha1', body))
     expect(JSON.stringify(network.nodes[0]?.warnings())).not.toContain('the server wrote')
+  })
+})
+
+it('stores only one large body that the server refuses to a stranger', { timeout: 600_000 }, async () => {
+  const [project, dir] = [writeTree(await makeTempDir(), PROJECT), join(await makeTempDir(), 'net')]
+  await GalleryNetwork.with({ project, dir, nodes: 1, timeout: 60 }, async (network) => {
+    const put = (path: string) => fetch(network.originOf(0) + path, { method: 'PUT', body: randomBytes(7 * 2 ** 20) })
+    expect((await put('/private')).status).toBe(401)
+    const { status, headers } = await put('/private')
+    expect([status, Number(headers.get('retry-after')) > 3600]).toEqual([429, true])
+
+    await askerOf(network, 0)('/small', { method: 'PUT', body: 'a login' })
+    expect((await put('/large')).status).toBe(200)
   })
 })
 

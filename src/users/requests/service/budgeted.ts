@@ -5,7 +5,7 @@ import type { PublicKey } from '../../../base/model/index.ts'
 import type { InputsResult } from '../../../engine/api/data.ts'
 import type { Engine } from '../../../engine/api/engine.ts'
 import type { Outcome, Requests, Submission } from '../types.ts'
-import { isBatchAccepted, isSelfContained, judgeRawOutput } from './acceptance.ts'
+import { type Acceptance, isSelfContained } from './acceptance.ts'
 import type { Gate } from './gate.ts'
 import type { RefusalBudget, Settle, Verdict } from './refusal-budget.ts'
 
@@ -14,17 +14,26 @@ const UNANSWERED: Verdict = { kind: 'refused', answerBytes: 0 }
 
 const messagesOf = (batch: Uint8Array): Uint8Array[] => decodeRequestBatch(batch).messages
 
-function verdictOf(batch: Uint8Array, outcome: Outcome): Verdict {
+function verdictOf(acceptance: Acceptance, batch: Uint8Array, outcome: Outcome): Verdict {
   if (outcome.status === 'answered') {
     const { answers, seq } = outcome
-    if (isBatchAccepted(batch, answers)) return { kind: 'accepted', seq, answerBytes: answers[0]?.payload.length ?? 0 }
+    const answerKind = answers[0]?.kind
+    if (acceptance.isBatchAccepted(seq, batch, answers))
+      return { kind: 'accepted', seq, answerKind, answerBytes: answers[0]?.payload.length ?? 0 }
     // The raw requests of a batch share one answer.
     const payloads = new Set(answers.map((each) => each?.payload))
-    return { kind: 'refused', seq, answerBytes: [...payloads].reduce((sum, each) => sum + (each?.length ?? 0), 0) }
+    const answerBytes = [...payloads].reduce((sum, each) => sum + (each?.length ?? 0), 0)
+    return { kind: 'refused', seq, answerKind, answerBytes }
   }
   // An idempotent batch that has lost to another with its key is refused after it was queued.
   if (outcome.status === 'refused' || outcome.code === 'expired') return NOT_STORED
   return { kind: outcome.code === 'answers_dropped' ? 'accepted' : 'refused', seq: outcome.seq, answerBytes: 0 }
+}
+
+export interface Checks {
+  acceptance: Acceptance
+  budget: Pick<RefusalBudget, 'admit' | 'isStranger'>
+  gate: Pick<Gate, 'isOn' | 'pass'>
 }
 
 /**
@@ -35,7 +44,7 @@ function verdictOf(batch: Uint8Array, outcome: Outcome): Verdict {
  * @param direct takes a batch at once
  */
 export async function submitChecked(
-  { budget, gate }: { budget: RefusalBudget; gate: Pick<Gate, 'isOn' | 'pass'> },
+  { acceptance, budget, gate }: Checks,
   submission: Submission,
   verifying: Requests,
   direct: Requests
@@ -57,7 +66,7 @@ export async function submitChecked(
   }
   const first = await verifying.submit({ ...submission, admit })
   const outcome = gated === undefined ? first : await gated
-  settle?.(verdictOf(content, outcome))
+  settle?.(verdictOf(acceptance, content, outcome))
   return outcome
 }
 
@@ -68,18 +77,18 @@ interface WaitingInput {
 
 /** Unsigned inputs have no answers of their own, so the next result of a user decides on all of its inputs that wait. */
 export class BudgetedInputs {
-  readonly #budget: RefusalBudget
+  readonly #checks: Omit<Checks, 'gate'>
   readonly #engine: Pick<Engine, 'submitInput'>
   readonly #waiting = new Map<PublicKey, { inputs: WaitingInput[]; timer: NodeJS.Timeout }>()
 
-  constructor(budget: RefusalBudget, engine: Pick<Engine, 'submitInput'>) {
-    this.#budget = budget
+  constructor(checks: Omit<Checks, 'gate'>, engine: Pick<Engine, 'submitInput'>) {
+    this.#checks = checks
     this.#engine = engine
   }
 
   readonly submit: Engine['submitInput'] = (sender, content) => {
     const { user, address = '' } = sender
-    const admission = this.#budget.admit({ user, address, bytes: content.length, messages: () => [content] })
+    const admission = this.#checks.budget.admit({ user, address, bytes: content.length, messages: () => [content] })
     if (typeof admission !== 'function') return { taken: false, reason: admission.reason }
     const added = this.#engine.submitInput(sender, content)
     const input = { settle: admission, isFrames: isSelfContained([content]) }
@@ -96,7 +105,7 @@ export class BudgetedInputs {
   answered({ user, seq, loss, output }: InputsResult): void {
     const waiting = this.#waiting.get(user)
     if (waiting === undefined) return
-    const accepts = judgeRawOutput(output)
+    const accepts = this.#checks.acceptance.judgeRawOutput(seq, output)
     const answerBytes = (output?.length ?? 0) / waiting.inputs.length
     this.#settle(user, ({ isFrames }) => {
       const isAccepted = loss === undefined && (isFrames ? accepts.frames : accepts.others)

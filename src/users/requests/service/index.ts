@@ -7,7 +7,9 @@ import { messageOf } from '../../../base/util/thrown.ts'
 import type { Engine, LedgerListener, UserLayer } from '../../../engine/api/engine.ts'
 import { judgeAnswer, type RecentCalls } from '../../server/recent-calls.ts'
 import type { Outcome, Requests, Submission } from '../types.ts'
+import type { Acceptance } from './acceptance.ts'
 import { BudgetedInputs, submitChecked } from './budgeted.ts'
+import { BudgetedUploads } from './budgeted-uploads.ts'
 import type { Gate } from './gate.ts'
 import { LedgerProofs } from './ledger-proofs.ts'
 import { LedgerResults, type LedgerResultsOptions } from './ledger-results.ts'
@@ -26,7 +28,9 @@ export type SignedRequestsParts = LedgerResultsOptions &
     engine: Engine
     ledgers: SearchedLedgers
     gateway: { recentRequests: RecentCalls }
+    acceptance: Acceptance
     budget: RefusalBudget
+    isAdapted(): boolean
     gate: Gate
     programs: { readonly refusal: string | null }
   }
@@ -57,13 +61,15 @@ export function createSignedRequests(parts: SignedRequestsParts): SignedRequests
   parts.signal.addEventListener('abort', () => thread.stop())
   const verifyAhead = new VerifyAhead(service, thread)
   const recent = parts.gateway.recentRequests
-  const inputs = new BudgetedInputs(parts.budget, parts.engine)
+  const inputs = new BudgetedInputs(parts, parts.engine)
+  const uploads = new BudgetedUploads(parts.budget, parts.isAdapted)
+  const checks = { acceptance: parts.acceptance, budget: uploads, gate: parts.gate }
 
   async function submit(submission: Submission): Promise<Outcome> {
     const reason = parts.programs.refusal
     if (reason !== null) return { status: 'refused', code: 'not_updated', reason }
     // A crowd's signatures are verified on another thread. The service queues the batch, and waits for its answers.
-    let outcome = await submitChecked(parts, submission, verifyAhead, service)
+    let outcome = await submitChecked(checks, submission, verifyAhead, service)
     if (isTooOldToTell(outcome)) outcome = await outcomes.search(submission)
     if (outcome.status === 'not_executed' && submission.wantsNoEffectProof === true)
       outcome = await noEffectProofs.addTo(outcome, submission)

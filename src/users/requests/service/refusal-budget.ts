@@ -14,7 +14,7 @@
  * - Requests that the program accepts cost nothing once they are answered.
  *
  * The last request may overdraw the capacity by its size. Small and large requests are therefore counted apart, so that
- * a refused photo does not keep anybody from logging in.
+ * a refused photo does not keep anybody from logging in. So are the uploads to an adapted server, which are larger still.
  */
 
 import { isUploadCancel } from '../../../base/codec/upload-steps.ts'
@@ -62,7 +62,9 @@ export interface Caller {
 /** A batch or an unsigned input. */
 export interface Applicant extends Caller {
   bytes: number
-  /** Called only for a stranger. */
+  /** It stands for all steps of an upload, and `bytes` is what they may add at most. */
+  isUpload?: true
+  /** This decodes the batch, which a known user's requests should not cost. */
   messages(): Uint8Array[]
 }
 
@@ -70,10 +72,11 @@ export type BudgetRefusal = NonNullable<ReturnType<Required<BatchOffer>['admit']
 
 /** The end of an admitted request. One whose end is unknown counts as refused, or hanging up would evade the bound. */
 export type Verdict =
-  { kind: 'not-stored' } | { kind: 'accepted' | 'refused'; seq?: number | undefined; answerBytes: number }
+  | { kind: 'not-stored' }
+  | { kind: 'accepted' | 'refused'; seq?: number | undefined; answerBytes: number; answerKind?: string | undefined }
 
-/** Must be called exactly once. */
-export type Settle = (verdict: Verdict) => void
+/** Must be called exactly once. @param storedBytes what was stored, if that is less than was admitted */
+export type Settle = (verdict: Verdict, storedBytes?: number) => void
 
 /** Anybody can sign as the clock, and no handler sees its input. Ticks come from the validators, not through this port. */
 const NO_USER: BudgetRefusal = {
@@ -113,6 +116,7 @@ export class RefusalBudget {
   readonly #now: () => number
   readonly #small = new Lane()
   readonly #large = new Lane()
+  readonly #uploads = new Lane()
   /** The bytes that were refused since each known user's last accepted request. */
   readonly #known = new BoundedMap<string, number>(REFUSAL_LIMITS.remembered)
   #lastChargedSeq: number | undefined
@@ -131,7 +135,7 @@ export class RefusalBudget {
     const account = accountOf(applicant)
     const { bytes } = applicant
     if (this.#options.bytesPerDay > 0 && this.isStranger(applicant)) return this.#admitStranger(account, applicant)
-    return (verdict) => this.#settleKnown(account, bytes, verdict)
+    return (verdict, storedBytes = bytes) => this.#settleKnown(account, storedBytes, verdict)
   }
 
   #settleKnown(account: string, bytes: number, verdict: Verdict): void {
@@ -147,17 +151,18 @@ export class RefusalBudget {
   #admitStranger(account: string, applicant: Applicant): BudgetRefusal | Settle {
     const messages = applicant.messages()
     const bytes = applicant.bytes + REFUSAL_LIMITS.bytesOfInput + messages.length * REFUSAL_LIMITS.bytesOfMessage
-    const lane = bytes > REFUSAL_LIMITS.smallBytes ? this.#large : this.#small
+    const laneOfSize = bytes > REFUSAL_LIMITS.smallBytes ? this.#large : this.#small
+    const lane = applicant.isUpload ? this.#uploads : laneOfSize
     const site = siteOf(applicant.address)
     const refusal = this.#checkSize(applicant.bytes) ?? this.#checkRoom(lane, site)
     if (refusal !== null) return refusal
     const provesNothing = messages.some(skipsHandler)
     lane.waitingBytes += bytes
-    return (verdict) => {
+    return (verdict, storedBytes = bytes) => {
       lane.waitingBytes -= bytes
       if (verdict.kind === 'not-stored') return
       if (verdict.kind === 'accepted' && !provesNothing) this.#known.set(account, 0)
-      else this.#charge(lane, site, bytes + verdict.answerBytes, verdict.seq)
+      else this.#charge(lane, site, storedBytes + verdict.answerBytes, verdict.seq)
     }
   }
 

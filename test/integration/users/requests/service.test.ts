@@ -8,6 +8,7 @@ import { Emitter } from '../../../../src/base/util/collections/index.ts'
 import { checkReceipt } from '../../../../src/client/receipts/verify.ts'
 import type { BatchEvents, OfferResult } from '../../../../src/engine/api/data.ts'
 import { learnSettlement } from '../../../../src/engine/replication/execution/fast-forward.ts'
+import { Acceptance } from '../../../../src/users/requests/service/acceptance.ts'
 import { createSignedRequests, type SignedRequestsParts } from '../../../../src/users/requests/service/index.ts'
 import { RESULT_LIMITS } from '../../../../src/users/requests/service/ledger-results.ts'
 import { RefusalBudget } from '../../../../src/users/requests/service/refusal-budget.ts'
@@ -71,6 +72,8 @@ class Node {
       chain: { agreed: network.config },
       programs: { refusal: null },
       gate: { isOn: false },
+      isAdapted: () => false,
+      acceptance: new Acceptance({ isAdapted: () => false, outputBytes: () => 1e6 }),
       budget: new RefusalBudget({ bytesPerDay: 0, isIntegration: () => false, refusesHuge: () => false }),
       gateway: { recentRequests: new RecentCalls(() => undefined) },
       network: { handle, request: this.askPeer },

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest'
 import { decodeRequestBatch } from '../../../../src/base/codec/request-batch.ts'
 import { ReadError } from '../../../../src/users/reads/types.ts'
+import { Acceptance } from '../../../../src/users/requests/service/acceptance.ts'
 import { submitChecked } from '../../../../src/users/requests/service/budgeted.ts'
 import { Gate } from '../../../../src/users/requests/service/gate.ts'
 import { RefusalBudget } from '../../../../src/users/requests/service/refusal-budget.ts'
@@ -23,6 +24,7 @@ function createNode(failure?: ReadError) {
     return { seq: 0, outputs: [utf8(text === 'join' ? `${id} json true\n` : `${id} text members\\nonly\n`)] }
   }
   const gate = new Gate({ isOn: () => true, reads: { readWithSeq } })
+  const acceptance = new Acceptance({ isAdapted: () => false, outputBytes: () => 1e6 })
   const budget = new RefusalBudget({ bytesPerDay: 1e6, isIntegration: () => false, refusesHuge: () => false })
   const intake = {
     async submit({ admit, content }: Submission): Promise<Outcome> {
@@ -36,7 +38,12 @@ function createNode(failure?: ReadError) {
   }
   const send = (text: string) => {
     const { user, content } = network.batch(USERS[0] as string, [text])
-    return submitChecked({ gate, budget }, { user, content, origin: '192.0.2.1' } as Submission, intake, intake)
+    return submitChecked(
+      { acceptance, gate, budget },
+      { user, content, origin: '192.0.2.1' } as Submission,
+      intake,
+      intake
+    )
   }
   return { asked, queued, send }
 }

@@ -3,7 +3,9 @@ import { encodeStep } from '../../../../src/base/codec/upload-steps.ts'
 import { CLOCK_KEY } from '../../../../src/base/model/jobs.ts'
 import { CONFIG_KEYS } from '../../../../src/config/keys.ts'
 import type { InputSource } from '../../../../src/engine/mempool/types.ts'
+import { Acceptance } from '../../../../src/users/requests/service/acceptance.ts'
 import { BudgetedInputs, submitChecked } from '../../../../src/users/requests/service/budgeted.ts'
+import { BudgetedUploads } from '../../../../src/users/requests/service/budgeted-uploads.ts'
 import { type BudgetRefusal, RefusalBudget } from '../../../../src/users/requests/service/refusal-budget.ts'
 import type { Outcome, Submission } from '../../../../src/users/requests/types.ts'
 import { USERS } from '../../storage/ledger/chain.ts'
@@ -18,7 +20,9 @@ const addressOf = (index: number): string => `10.0.${index >> 8}.${index & 255}`
 class Node {
   nowMs = 0
   isClosed = false
+  isAdapted = false
   #count = 0
+  readonly acceptance = new Acceptance({ isAdapted: () => this.isAdapted, outputBytes: () => 32 * MIB })
   readonly budget = new RefusalBudget({
     bytesPerDay: CONFIG_KEYS.pubmaxrefused.fallback as number,
     isIntegration: (user) => user === 'integration',
@@ -128,7 +132,7 @@ it('a stranger in a closed network must begin with a smaller request', () => {
   expect(node.send('accepted', HOME, 6 * MIB, 'new')).toBeNull()
 })
 
-const answered = (kind: 'text' | 'error', text: string): Outcome => ({
+const answered = (kind: 'text' | 'error' | 'json', text: string): Outcome => ({
   status: 'answered',
   seq: 1,
   answers: [{ kind, payload: utf8(text) }]
@@ -150,7 +154,7 @@ it.each<[string, boolean, Outcome]>([
     expect(admit?.()).toBeNull()
     return outcome
   }
-  const checks = { budget: node.budget, gate: { isOn: false, pass: vi.fn() } }
+  const checks = { ...node, gate: { isOn: false, pass: vi.fn() } }
   await submitChecked(checks, { user, content, origin: HOME } as Submission, { submit }, { submit })
   expect(node.send('accepted', HOME, MIB) !== null).toBe(counts)
 })
@@ -167,7 +171,7 @@ it.each([
 ])('after an unsigned input with the output %j, another is taken: %s', (output, isTaken) => {
   vi.useFakeTimers()
   onTestFinished(() => void vi.useRealTimers())
-  const inputs = new BudgetedInputs(new Node().budget, { submitInput: () => ({ taken: true, id: '' }) })
+  const inputs = new BudgetedInputs(new Node(), { submitInput: () => ({ taken: true, id: '' }) })
   const send = () => inputs.submit({ user: 'user', address: HOME } as InputSource, new Uint8Array(MIB))
   send()
   if (output === null) vi.runAllTimers()
@@ -184,7 +188,7 @@ it.each([
   ['a quoted refusal', ['\x1ea confirm hello\n'], '\x1ea confirm hello\n\x1ea error no\n', false],
   ['the rest of a cancel from another batch', [CANCEL.slice(20)], '\x1ea json null\n', false]
 ])('a raw batch with %s', async (_, texts, output, makesKnown) => {
-  const { budget } = new Node()
+  const { acceptance, budget } = new Node()
   const messages = texts.map((text) => Buffer.from(text, 'latin1'))
   const { user, content } = new PaperNetwork().batch(USERS[0] as string, messages, true)
   const answer = output === '' ? null : ({ kind: 'text', payload: utf8(output) } as const)
@@ -192,7 +196,7 @@ it.each([
     expect(admit?.()).toBeNull()
     return { status: 'answered', seq: 1, answers: messages.map(() => answer) }
   }
-  const checks = { budget, gate: { isOn: false, pass: vi.fn() } }
+  const checks = { acceptance, budget, gate: { isOn: false, pass: vi.fn() } }
   await submitChecked(checks, { user, content, origin: HOME } as Submission, { submit }, { submit })
   expect(budget.isStranger({ user, address: HOME })).toBe(!makesKnown)
 })
@@ -200,6 +204,72 @@ it.each([
 it('nobody may send as the clock', () => {
   const node = new Node()
   expect(node.send('accepted', HOME, 100, CLOCK_KEY)?.code).toBe('bad_signature')
-  const inputs = new BudgetedInputs(node.budget, { submitInput: () => ({ taken: true, id: '' }) })
+  const inputs = new BudgetedInputs(node, { submitInput: () => ({ taken: true, id: '' }) })
   expect(inputs.submit({ user: CLOCK_KEY, address: HOME } as InputSource, utf8('hello')).taken).toBe(false)
+})
+
+it('silence makes nobody known if the outputs of its ledger may have had no room for an error', () => {
+  const node = new Node()
+  const inputs = new BudgetedInputs(node, { submitInput: () => ({ taken: true, id: '' }) })
+  inputs.submit({ user: 'user', address: HOME } as InputSource, utf8('hello\n'))
+  node.acceptance.noteOutputs(1, [{ user: 'others', content: new Uint8Array(25 * MIB) }])
+  inputs.answered({ user: 'user', seq: 1, origin: HOME, loss: undefined, output: undefined })
+  expect(node.budget.isStranger({ user: 'user', address: HOME })).toBe(true)
+})
+
+describe('an upload to an adapted server', () => {
+  const TAKEN = answered('json', '{"received":0}')
+
+  /** Returns a function that sends a step of a one-time user, and returns the code of the node's refusal. */
+  function connect(node = new Node()) {
+    node.isAdapted = true
+    const uploads = new BudgetedUploads(node.budget, () => true)
+    const checks = { ...node, budget: uploads, gate: { isOn: false, pass: vi.fn() } }
+    return async (key: number, step: string, bytes: number, outcome: Outcome) => {
+      const message = encodeStep(String(key).padStart(32, '0'), step, new Uint8Array(bytes))
+      const { user, content } = new PaperNetwork().batch(USERS[0] as string, [message])
+      const submit = async ({ admit }: Submission): Promise<Outcome> => {
+        const refusal = admit?.()
+        return refusal ? { status: 'refused', ...refusal } : outcome
+      }
+      const submission = { user, content, origin: HOME, isOneTime: true } as Submission
+      const result = await submitChecked(checks, submission, { submit }, { submit })
+      return result.status === 'refused' ? result.code : null
+    }
+  }
+
+  it.each([
+    ['accepted', 'end 0', answered('text', 'HTTP 201\n\n'), null],
+    ['refused', 'end 0', answered('text', 'HTTP 401\n\n'), 'too_many'],
+    ['cancelled', 'cancel 0', answered('json', 'null'), 'too_many']
+  ])('of a stranger runs whole, and counts unless it is accepted: %s', async (_, step, outcome, next) => {
+    const node = new Node()
+    const send = connect(node)
+    expect(await send(1, `begin ${3 * MIB}`, 0, TAKEN)).toBeNull()
+    for (let count = 0; count < 3; count++) expect(await send(1, `piece ${count * MIB}`, MIB, TAKEN)).toBeNull()
+    expect(await send(1, step, 0, outcome)).toBeNull()
+    expect(node.budget.isStranger({ user: '', address: HOME, isOneTime: true })).toBe(next !== null)
+    expect(await send(2, `begin ${3 * MIB}`, 0, TAKEN)).toBe(next)
+  })
+
+  it.each([
+    ['has declared less', 'begin 1', TAKEN],
+    ['was refused at its begin', `begin ${100 * MIB}`, answered('error', 'no uploads')]
+  ])('that %s cannot store many pieces', async (_, begin, outcome) => {
+    const send = connect()
+    await send(1, begin, 0, outcome)
+    const codes = []
+    for (let count = 0; count < 5; count++) codes.push(await send(1, 'piece 0', MIB, TAKEN))
+    expect(codes.at(-1)).toBe('too_many')
+  })
+
+  it('that is abandoned keeps others waiting only for a while', async () => {
+    vi.useFakeTimers()
+    onTestFinished(() => void vi.useRealTimers())
+    const send = connect()
+    await send(1, `begin ${100 * MIB}`, 0, TAKEN)
+    expect(await send(2, `begin ${100 * MIB}`, 0, TAKEN)).toBe('busy')
+    vi.runAllTimers()
+    expect(await send(2, `begin ${100 * MIB}`, 0, TAKEN)).toBeNull()
+  })
 })
