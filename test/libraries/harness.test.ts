@@ -128,6 +128,21 @@ describe('the test harness for Node.js', () => {
     expect(await Promise.all(answers)).toEqual(['a', 'no', 'ac'])
   })
 
+  it("gives a user's events, and an error for a topic that users never get", async () => {
+    const source = `import { serve } from '../../bin/hp-contract.mjs'
+      serve(({ user }, ledger) => {
+        for (const topic of ['orders/placed', 'prices/gold', 'bills/due']) ledger.emit(topic, 1)
+        ledger.emitTo([user], 'bills/due', 2)
+      })`
+    write('shop/contract.json', JSON.stringify({ publicevents: ['prices/*'] }))
+    const network = await startNetwork(write('shop/bin/contract.mjs', source))
+    const [alice, bob] = [network.user('alice'), network.user('bob')]
+    await alice.request('order')
+    expect(alice.eventsOn('bills/*')).toEqual([{ topic: 'bills/due', value: 2, users: [alice.key] }])
+    expect(bob.eventsOn('*')).toEqual([{ topic: 'prices/gold', value: 1 }])
+    expect(() => alice.eventsOn('orders/*')).toThrow(/orders\/placed.*publicevents/)
+  })
+
   it("gives a file's content", async () => {
     const source = `import { randomBytes } from 'node:crypto'
       import { FileAnswer, serve } from './hp-contract.mjs'
@@ -304,6 +319,6 @@ serve((request, ledger) => request.text === 'count' ? ledger.state.get('runs') :
 
 it('the test harness for Python passes its tests', needsLanguage('python'), () => {
   const { status, stderr } = spawnSync('python3', ['-B', '-m', 'unittest', 'bin/test_harness.py'], { cwd: project })
-  expect(String(stderr)).toMatch(/Ran 21 tests.*OK/s)
+  expect(String(stderr)).toMatch(/Ran 22 tests.*OK/s)
   expect(status).toBe(0)
 })

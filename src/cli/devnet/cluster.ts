@@ -3,6 +3,7 @@
  * the second kills them, and the third exits without cleaning up.
  */
 import { once } from 'node:events'
+import { IN_DEVELOPMENT } from '../../base/util/development.ts'
 import { formatCount } from '../../base/util/format.ts'
 import { shellWord } from '../../base/util/shell-word.ts'
 import { variableOf } from '../../config/index.ts'
@@ -33,7 +34,9 @@ export class Cluster {
     this.network = network
     // A variable holds for this run only, so the network gets its sandbox once the machine has one.
     const variables = network.sandboxLack === null ? {} : { [SANDBOX]: 'off' }
-    this.nodes = network.nodeDirs.map((dir) => new NodeProcess(dir, process.execPath, variables))
+    this.nodes = network.nodeDirs.map(
+      (dir) => new NodeProcess(dir, process.execPath, { ...variables, ...IN_DEVELOPMENT })
+    )
     for (const node of this.nodes) void node.exited.then((how) => this.#report(node, how))
   }
 

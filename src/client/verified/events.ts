@@ -4,7 +4,8 @@
  *
  * The node's ordinary stream only says when to ask. A node that withholds it gains no more than `POLL_MS.most`.
  */
-import { answerOfRead, decodeText, toLine } from '../../base/codec/frames.ts'
+import { parseCursor } from '../../base/codec/events/cursor.ts'
+import { answerOfRead, toLine } from '../../base/codec/frames.ts'
 import { Changes } from '../../base/util/collections/changes.ts'
 import { pause } from '../../base/util/pause.ts'
 import { type Age, startAge } from '../age.ts'
@@ -22,6 +23,8 @@ const BEHIND: StreamMessage = { type: 'behind', reason: 'a validator that has si
 export interface VerifiedFeed {
   topics: readonly string[]
   read: Uint8Array | null
+  /** Asks for the message `withheld`. */
+  withheld?: true
   seen: Seen
   cursor(): string | null
   /** @param age counts from the question, because the node may have held the answer back */
@@ -39,22 +42,34 @@ export function followVerified(calls: Calls, confirmer: Confirmer, feed: Verifie
   const { signal } = stopping
   const hints = new Changes()
   let isDue = false
+  let withheldSeq = Infinity
   const ended = (): void => feed.retry(`${calls.url} has ended a subscription`)
-  const cancel = calls.open(SUBSCRIBE_CALL, encodeMessage({ topics: feed.topics }), {
+  const cancel = calls.open(SUBSCRIBE_CALL, encodeMessage({ topics: feed.topics, withheld: true }), {
     part: (part) => {
-      isDue ||= /"type":"(?!progress")/.test(decodeText(part))
+      for (const message of decodeMessages(part) ?? []) {
+        if (message.type !== 'withheld') isDue ||= message.type !== 'progress'
+        else if (feed.withheld) withheldSeq = message.seq
+      }
       if (isDue) hints.notify()
     },
     answer: ended,
     refusal: ended,
     loss: feed.loss
   })
+  // The node's word only causes a read. It waits for a signed cursor, or a false number would stall all reads.
+  const take: VerifiedFeed['take'] = (messages, bytes, age) => {
+    if (withheldSeq <= (parseCursor(messages.at(-1)?.cursor ?? '')?.seq ?? 0)) {
+      messages.unshift({ type: 'withheld', seq: withheldSeq })
+      withheldSeq = Infinity
+    }
+    feed.take(messages, bytes, age)
+  }
   const poll = async (): Promise<void> => {
     for (let restMs = 0; !signal.aborted;) {
       if (feed.read !== null && feed.cursor() === null) await readState(confirmer, feed, feed.read, signal)
       const askedMs = performance.now()
       isDue = false
-      if (await readEvents(confirmer, feed, signal)) continue
+      if (await readEvents(confirmer, { ...feed, take }, signal)) continue
       if (restMs > 0) await pause(Math.max(0, askedMs + restMs - performance.now()), signal)
       if (!isDue && !signal.aborted) await hints.next(askedMs + POLL_MS.most, signal)
       // A question that no event has caused must not delay the next event.

@@ -55,6 +55,14 @@ def _read_variables(program: Path) -> dict[str, str]:
         return {}
 
 
+def _read_public_topics(program: Path) -> list[str]:
+    """The same for `publicevents`."""
+    try:
+        return json.loads((program.parent / "contract.json").read_bytes())["publicevents"]
+    except (OSError, ValueError, LookupError, TypeError):
+        return []
+
+
 def _read_movable_link(folder: Path, path: str) -> str:
     """A node's folder stays in its place, but here each execution has a new one, so an absolute link into it would dangle."""
     root, target = folder.resolve(), os.readlink(folder / path)

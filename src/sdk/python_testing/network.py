@@ -5,6 +5,7 @@ outputs and states. A difference fails the test as nondeterminism.
 """
 
 import base64
+import fnmatch
 import functools
 import json
 import os
@@ -15,7 +16,7 @@ from pathlib import Path
 from python_client.ed25519 import _make_signer
 
 from .download import File, _download
-from .folders import _in_folders, _read_files, _with_private_files
+from .folders import _in_folders, _read_files, _read_public_topics, _with_private_files
 from .messages import LedgerFailed, Refused, _bytes_of, _parse_answers, _value_or_refusal
 from .other_clock import _other_clock
 from .program import _Program
@@ -54,6 +55,27 @@ class User:
         raw = self._network._program.parts["raw"]
         output = self._network._read(self.key, _bytes_of(message) + (b"" if raw else b"\n"), {})
         return _value_or_refusal(next((answer for _, answer in _parse_answers(output, raw)), None))
+
+    def events_on(self, topic: str) -> list[tuple]:
+        """Returns the events so far that this user would get in a closed network, on a topic or a prefix with `*`.
+
+        Raises `AssertionError` if the contract has emitted them only for integrations, because `publicevents` of
+        contract.json lacks their topic.
+        """
+        listed = _read_public_topics(self._network._program.bin)
+
+        def is_addressed(event: tuple) -> bool:
+            return len(event) > 2
+
+        def is_public(event: tuple) -> bool:
+            return any(fnmatch.fnmatchcase(event[0], each) for each in listed)
+
+        wanted = [event for event in self._network.events if fnmatch.fnmatchcase(event[0], topic)]
+        withheld = [event[0] for event in wanted if not is_public(event)]
+        if withheld and topic != "*" and not any(map(is_addressed, wanted)):
+            remedy = 'To reach some users, use emit_to. To let anybody read them, add the topic to "publicevents" in contract.json'
+            raise AssertionError(f"only integrations get the events on {withheld[0]}. {remedy}")
+        return [event for event in wanted if (self.key in event[2] if is_addressed(event) else is_public(event))]
 
     def download(self, message: object) -> File:
         """Runs the message as a read that answers with a file, and returns that with its content.

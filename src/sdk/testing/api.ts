@@ -60,6 +60,11 @@ export interface TestUser {
    * ledger. With the option `raw` of `serve`, the answer is the user's whole output.
    */
   request<Answer = unknown>(message: unknown): Promise<Answer>
+  /**
+   * Returns the events so far that this user would get in a closed network, on a topic or a prefix with `*`. Throws if the
+   * contract has emitted them only for integrations, because `publicevents` of contract.json lacks their topic.
+   */
+  eventsOn(topic: string): TestNetwork['events']
   /** Runs the message as a read, and returns the answer. */
   read<Answer = unknown>(message: unknown): Promise<Answer>
   /** Runs the message as a read that answers with a file, and returns that with its content. Rejects for any other answer. */

@@ -108,14 +108,18 @@ export interface Place {
   env?: Record<string, string>
 }
 
-/** Reads `env` of the project's contract.json. A contract may have no such file, and the commands report a broken one. */
-export function readVariables(bin: string): Record<string, string> {
+/** Reads the project's contract.json. A contract may have no such file, and the commands report a broken one. */
+function readDescription(bin: string): { env?: Record<string, string>; publicevents?: string[] } {
   try {
-    return { ...JSON.parse(readFileSync(join(bin, '../contract.json'), 'utf8').trim()).env }
+    return { ...JSON.parse(readFileSync(join(bin, '../contract.json'), 'utf8').trim()) }
   } catch {
     return {}
   }
 }
+
+export const readVariables = (bin: string): Record<string, string> => ({ ...readDescription(bin).env })
+
+export const readPublicTopics = (bin: string): string[] => readDescription(bin).publicevents ?? []
 
 let queue: Promise<unknown> = Promise.resolve()
 

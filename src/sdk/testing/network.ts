@@ -16,8 +16,9 @@ import { isOwnPath } from '../node/own-files.ts'
 import type { Line } from '../node/party.ts'
 import { UPLOAD_MARK } from '../node/uploads.ts'
 import type { TestNetwork, TestOptions, TestUser, TestValidator } from './api.ts'
+import { selectEvents } from './audience.ts'
 import { downloadFile } from './download.ts'
-import { type Files, inFolders, inTurn, readFiles, withPrivateFiles } from './folders.ts'
+import { type Files, inFolders, inTurn, readFiles, readPublicTopics, withPrivateFiles } from './folders.ts'
 import { keyPairOf } from './keys.ts'
 import { type Answer, bytesOfMessage, frameRequest, parseAnswers, parseEvents, valueOrRefusal } from './messages.ts'
 import { withOtherClock } from './other-clock.ts'
@@ -148,6 +149,7 @@ export class SimulatedNetwork implements TestNetwork {
     const user: Omit<TestUser, 'keyPair'> = {
       key,
       messages: [],
+      eventsOn: (topic) => selectEvents(this.events, key, topic, readPublicTopics(this.#program.bin)),
       request: async <Value>(message: unknown) => (await this.#request(key, bytesOfMessage(message))) as Value,
       read: async <Value>(message: unknown) => {
         const isRaw = this.#program.parts.raw === true

@@ -17,10 +17,11 @@ import type { UserLimits } from '../../config/user-limits.ts'
 import type { PublicTopics } from './choice.ts'
 import { Chunks } from './chunks.ts'
 import type { EventLog } from './event-log.ts'
+import type { LedgerEvents } from './ledger-events.ts'
 import { ServedSubscription, type SubscriptionHost } from './subscription.ts'
 import { TopicIndex } from './topic-index.ts'
 import type { Head, Refusal, Subscriber } from './types.ts'
-import { WithheldTopics } from './withheld.ts'
+import { describeWithheld, WithheldTopics, waitsInVain } from './withheld.ts'
 
 /** Subscribers are served for this long at a time. While the node is busy, a pause of equal length follows. */
 const SLICE_MS = 2
@@ -43,6 +44,8 @@ export interface EventHubOptions {
   findLag(head: Head): string | null
   /** Returns null while they are not known. */
   findPublicTopics(): PublicTopics | null
+  /** Ends a subscription that misses a withheld event. With this, a stranger could test guesses at topics. */
+  namesWithheld?: boolean
   log: Logger
 }
 
@@ -249,7 +252,21 @@ export class EventHub implements SubscriptionHost {
     for (const subscription of this.#ahead.get(seq) ?? []) subscription.wake()
     this.#ahead.delete(seq)
     this.head = { seq, timeMs }
-    if (ledger !== null) this.#noteWithheld([...ledger.topics])
+    if (ledger === null) return
+    this.#noteWithheld([...ledger.topics])
+    if (this.#options.namesWithheld) this.#endWaitsInVain(ledger)
+  }
+
+  #endWaitsInVain(ledger: LedgerEvents): void {
+    const published = this.publicTopics
+    if (published === null) return
+    for (const topic of ledger.topics) {
+      if (isListed(published.patterns, topic)) continue
+      for (const subscription of this.#open.keys()) {
+        if (waitsInVain(subscription.subscriber, topic, ledger))
+          this.end(subscription, { code: 'not_public', reason: describeWithheld(topic), isFinal: true })
+      }
+    }
   }
 
   /** Any of the skipped ledgers may have a withheld event. */

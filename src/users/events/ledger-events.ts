@@ -59,6 +59,11 @@ export class LedgerEvents {
     return this.#isPrivate[index] === true
   }
 
+  /** Only a node in development may act on this, because of the invariant. */
+  hasPrivateOn(pattern: string): boolean {
+    return this.lines.some((line, index) => this.isPrivate(index) && covers(pattern, topicOf(line)))
+  }
+
   /** Users for whom this text is equal get the same events. */
   audienceOf(user: PublicKey | undefined): string {
     const own = this.#privateOf(user)

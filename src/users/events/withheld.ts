@@ -1,13 +1,28 @@
 /**
  * Tells the operator, and through `dev` the developer, of events that a subscriber has asked for and may not get. The
- * subscriber must not learn their topics, so only this names one that was left off the list.
+ * subscriber must not learn their topics, unless it is the developer too.
  */
 import type { Logger } from 'pino'
-import { isListed } from '../../base/codec/events/topics.ts'
+import { covers, isListed } from '../../base/codec/events/topics.ts'
 import type { PublicTopics } from './choice.ts'
+import type { LedgerEvents } from './ledger-events.ts'
+import type { Subscriber } from './types.ts'
 
 /** Topics often hold an id, so there is no end to them. */
 const TOPICS_LOGGED = 8
+
+export const describeWithheld = (topic: string): string =>
+  `only integrations get the events on ${topic}, because the network is closed. To reach some users, use emitTo. To let anybody read them, add the topic to "publicevents" in contract.json`
+
+/**
+ * True if a subscriber seems to wait in vain for this withheld topic of the ledger. `*` asks only for what there is, and
+ * a live list checks its rows itself. A contract may also tell its users by `emitTo` what it tells integrations by `emit`.
+ */
+export function waitsInVain(subscriber: Subscriber, topic: string, ledger: LedgerEvents): boolean {
+  if (subscriber.isIntegration || subscriber.hearsOfWithheld) return false
+  const patterns = subscriber.patterns.filter((pattern) => pattern !== '*' && covers(pattern, topic))
+  return patterns.some((pattern) => !ledger.hasPrivateOn(pattern))
+}
 
 export class WithheldTopics {
   private readonly log: Logger
@@ -27,10 +42,7 @@ export class WithheldTopics {
       if (this.#logged.size >= TOPICS_LOGGED) return
       if (this.#logged.has(topic) || isListed(patterns, topic) || !isWanted(topic)) continue
       this.#logged.add(topic)
-      this.log.warn(
-        { withheld: topic },
-        `only integrations get the events on ${topic}, because the network is closed. To reach some users, use emitTo. To let anybody read them, add the topic to "publicevents" in contract.json`
-      )
+      this.log.warn({ withheld: topic }, describeWithheld(topic))
     }
   }
 }

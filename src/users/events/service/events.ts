@@ -7,6 +7,7 @@
 
 import { EMPTY_OUTPUTS_ROOT } from '../../../base/codec/index.ts'
 import type { Ledger } from '../../../base/model/index.ts'
+import { isInDevelopment } from '../../../base/util/development.ts'
 import type { NodeConfig } from '../../../config/index.ts'
 import type { Clock, Settlement } from '../../../engine/api/data.ts'
 import type { AgreedChain, LedgerListener } from '../../../engine/api/engine.ts'
@@ -63,7 +64,8 @@ export class Events implements LedgerListener {
     const listed = new ListedTopics(options, () => this.hub.wakeAll())
     // Anybody can join an open network, and read its events there.
     const findPublicTopics = () => (config.network.restrict ? listed.current : ALL_TOPICS)
-    this.hub = new EventHub({ eventLog: this.#log, limits, isBusy, findLag, findPublicTopics, log })
+    const namesWithheld = isInDevelopment()
+    this.hub = new EventHub({ eventLog: this.#log, limits, isBusy, findLag, findPublicTopics, namesWithheld, log })
   }
 
   static async open(options: EventsOptions): Promise<Events> {

@@ -36,6 +36,31 @@ describe('in a closed network', () => {
     expect([...listeners, narrow].map(({ story }) => story)).toEqual(once.map((each) => [...each, ...each]))
   })
 
+  it.each([true, false])(
+    'a subscriber who waits in vain gets an error only in development: %s',
+    async (namesWithheld) => {
+      const topics = listOf('prices/*')
+      const { subscribe, close } = startNode(undefined, { findPublicTopics: () => topics, namesWithheld })
+      const waiting = subscribe(['orders/*'], undefined, { user: ADA })
+      const others = [
+        subscribe(['*'], undefined, { user: ADA }),
+        subscribe(['prices/*', 'bills/*'], undefined, { user: EVE }),
+        subscribe(['orders/*'], undefined, { user: ADA, hearsOfWithheld: true }),
+        subscribe(['orders/*'], undefined, { isIntegration: true })
+      ]
+      await pass()
+      close(`orders/placed 1\nprices/gold 2\nbills/due 3\n~${ADA} bills/due 4\n`)
+      await pass()
+      const refusal = {
+        code: 'not_public',
+        reason: expect.stringMatching(/orders\/placed.*publicevents/),
+        isFinal: true
+      }
+      expect(waiting.refusal ?? null).toEqual(namesWithheld ? expect.objectContaining(refusal) : null)
+      expect(others.filter((each) => each.refusal)).toEqual([])
+    }
+  )
+
   it('a subscriber without a key is refused if it can get nothing', async () => {
     const { subscribe } = startClosed(listOf('prices/*'))
     const listeners = [subscribe(['invoices/*']), subscribe(['invoices/*'], '0', { user: ADA }), subscribe(['p*'])]
