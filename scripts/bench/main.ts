@@ -7,6 +7,7 @@ const BENCHES: Record<string, () => Promise<unknown>> = {
   attack: () => {
     const on = /--on[ =](\w+)/.exec(process.argv.join(' '))?.[1]
     if (on === 'reads') return import('./attack-reads.ts')
+    if (on === 'refusals') return import('./refusals.ts')
     return on === 'requests' ? import('./bad-requests.ts') : import('./attack.ts')
   },
   bank: () => import('./bank/index.ts'),

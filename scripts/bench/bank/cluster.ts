@@ -26,6 +26,19 @@ export interface BankOptions {
   database?: string
   /** Each transfer of the bank `node` emits an event. */
   emits?: boolean
+  /** The bank `node` gets a gate, which admits a transfer only from an account that can pay it. */
+  hasGate?: boolean
+}
+
+const GATE = `({ text }, { state }) => {
+  const [command, from, , amount] = text.split(' ')
+  return command !== 'pay' || balanceOf(state, Number(from)) >= Number(amount)
+}`
+
+async function addGate(project: string): Promise<void> {
+  const [source, description] = [join(project, 'bin/contract.mjs'), join(project, 'contract.json')]
+  await writeFile(source, (await readFile(source, 'utf8')).replace(/\)\n$/, `, { gate: ${GATE} })\n`))
+  await writeFile(description, JSON.stringify({ ...JSON.parse(await readFile(description, 'utf8')), gate: true }))
 }
 
 /** Gives the project the state that the bank has after its migration. */
@@ -47,6 +60,7 @@ export async function createBankCluster(site: Site, options: BankOptions): Promi
     const source = join(contract, 'bin/contract.mjs')
     await writeFile(source, (await readFile(source, 'utf8')).replace('EMITS = false', 'EMITS = true'))
   }
+  if (options.hasGate) await addGate(contract)
   if (database !== undefined) await seedState(join(contract, 'state'), database)
   const { urlOf, ...devnet } = await createDevnet(site, { packageDir, contract, sandbox: 'on' })
   // Each node now has its own copy.

@@ -19,6 +19,7 @@ import {
   figuresOf,
   findDifference,
   formatStart,
+  GATED,
   parseStarts,
   type Setup,
   STARTS_MIN,
@@ -37,6 +38,7 @@ const USAGE = `usage: npm run bench bank -- [options]
   --this DIR      the built copy that is compared with all others (default: this one)
   --before DIR    another built copy, such as the last release
   --control       also runs a second network of the compared copy, whose ratios should be 1
+  --gate          also runs the compared copy with a gate in the bank, which needs the library for Node.js
   --rivals LIST   of ${RIVALS.join()}, or none (default: one or two, by row)
   --rows LIST     of ${ROW_NAMES.join()}
                   (default: the published ones, ${MAIN_ROWS.join()})
@@ -73,6 +75,7 @@ const { values } = parseOptions(USAGE, {
     this: { type: 'string', default: PACKAGE_DIR },
     before: { type: 'string' },
     control: { type: 'boolean' },
+    gate: { type: 'boolean' },
     rivals: { type: 'string' },
     rows: { type: 'string' },
     starts: { type: 'string', default: String(STARTS_MIN) },
@@ -88,10 +91,13 @@ if (rows.includes('return') && process.getuid?.() !== 0)
 const builds = new Map([[SUBJECT, readBuild('this', values.this)]])
 if (values.before !== undefined) builds.set(BEFORE, readBuild('before', values.before))
 if (values.control) builds.set(CONTROL, readBuild('this', values.this))
+if (values.gate) builds.set(GATED, readBuild('this', values.this))
 const chosenRivals = values.rivals === 'none' ? [] : readList('rivals', values.rivals, RIVALS)
 const wantedStarts = readCount(values.starts, 'starts', 1)
 const losesNode = rows.some((name) => name === 'start' || rowOf(name).scene.hasOneDown)
 const library = LIBRARIES.find((name) => name === values.library) ?? refuse(`--library takes ${LIBRARIES.join()}`)
+if (values.gate && (library !== 'node' || rows.some((name) => rowOf(name).scene.sqliteAccounts !== undefined)))
+  refuse('--gate needs the bank on ledger.state in Node.js: name other --rows, and no other --library')
 const accounts = readCount(values.accounts, 'accounts', 1)
 const window = readCount(values.window, 'window', 1)
 const cache = new Cache(resolve(values.cache))
@@ -104,9 +110,9 @@ const method = {
   warmUpScale: readScale(values['warm-up'], 'warm-up')
 }
 
-function ownSystem(packageDir: string, { sqliteAccounts, isOnNodeSqlite }: Scene): System {
+function ownSystem(packageDir: string, { sqliteAccounts, isOnNodeSqlite }: Scene, hasGate: boolean): System {
   if (sqliteAccounts === undefined)
-    return (site) => createBankCluster(site, { name: library, accounts, window, packageDir })
+    return (site) => createBankCluster(site, { name: library, accounts, window, packageDir, hasGate })
   const name = isOnNodeSqlite ? 'node-sqlite' : 'sqlite'
   const database = cache.database(sqliteAccounts)
   return (site) => createBankCluster(site, { name, accounts: sqliteAccounts, window, packageDir, database })
@@ -123,7 +129,7 @@ function rivalSystem(name: Rival): System {
 function systemsOf(row: RowName): Map<string, System> {
   const { scene, rivals } = rowOf(row)
   const systems = new Map<string, System>()
-  for (const [name, dir] of builds) systems.set(name, ownSystem(dir, scene))
+  for (const [name, dir] of builds) systems.set(name, ownSystem(dir, scene, name === GATED))
   for (const name of rivals.length === 0 ? [] : (chosenRivals ?? rivals)) systems.set(name, rivalSystem(name))
   return systems
 }

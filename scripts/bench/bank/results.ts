@@ -8,6 +8,8 @@ export const SUBJECT = 'this'
 export const BEFORE = 'before'
 /** The subject once more. Its ratio shows what chance alone does. */
 export const CONTROL = 'copy'
+/** The compared build, with a gate in its bank. */
+export const GATED = 'gated'
 
 /** A published row rests on at least so many starts. */
 export const STARTS_MIN = 5

@@ -35,11 +35,17 @@ export async function createHpCluster(
   }
 }
 
-/** A cluster without its users. `urlOf` counts the nodes round and round. */
+interface Devnet extends Omit<Cluster, 'window' | 'connect' | 'connectCrowd'> {
+  /** Counts the nodes round and round. */
+  urlOf(node: number): string
+  dirOf(node: number): string
+}
+
+/** A cluster without its users. */
 export async function createDevnet(
   site: Site,
   { packageDir, contract, sandbox, runtime }: DevnetOptions
-): Promise<Omit<Cluster, 'window' | 'connect' | 'connectCrowd'> & { urlOf(node: number): string }> {
+): Promise<Devnet> {
   const load = (file: string) => import(pathToFileURL(join(packageDir, 'dist/cli/devnet', file)).href)
   const { openNetwork }: Networks = await load('network.js')
   const { NodeProcess }: Processes = await load('node-process.js')
@@ -66,6 +72,7 @@ export async function createDevnet(
   return {
     size,
     urlOf: (node) => urls[node % size] as string,
+    dirOf: (node) => dirs[node] as string,
     pids: () => nodes.filter(({ isAlive }) => isAlive).map(({ pid }) => pid),
     start: (index) => {
       const node = new NodeProcess(dirs[index] as string, runtime)
