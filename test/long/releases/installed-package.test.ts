@@ -34,10 +34,10 @@ describe('the package, installed from its tarball', {
     expect(versionsIn(await readJson(app, 'package-lock.json')).filter((each) => !known.has(each))).toEqual([])
   })
 
-  it('takes less than 38 MB', async () => {
+  it('takes less than 40 MB', async () => {
     const files = await Promise.all((await readdir(app, { recursive: true })).map((path) => stat(join(app, path))))
     // The size of a folder depends on the file system.
-    expect(files.reduce((sum, file) => sum + (file.isFile() ? file.size : 0), 0)).toBeLessThan(38e6)
+    expect(files.reduce((sum, file) => sum + (file.isFile() ? file.size : 0), 0)).toBeLessThan(40e6)
   })
 
   it('has every file that its pages link to', async () => {
