@@ -23,7 +23,6 @@ export type {
   NplMessage,
   PartyLineWait,
   PeerChanges,
-  PinnedRefusal,
   ProcessBound,
   ReceivedNplMessage,
   RunnerOptions,

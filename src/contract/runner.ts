@@ -293,11 +293,9 @@ export class ContractRunner {
     let failure: 'crash' | 'limit' | null = null
     if (result.reason !== null) failure = supervisor.failure === null ? 'crash' : 'limit'
     const report = clock?.report(failure)
-    const hasRefusals = failure === null && clock !== null && clock.refusals.length > 0
     return {
       ...result,
       ...(report && { report, costs: clock?.costs }),
-      ...(hasRefusals && { refusals: { list: clock.refusals, limitMs: clock.undoMs } }),
       ...(clock?.jobs && { jobs: clock.jobs }),
       ...(clock?.overrun && { overrun: clock.overrun }),
       ...(party && { party: { ...party, ...clock?.party } }),

@@ -89,22 +89,6 @@ export interface UndoneRequest {
   note: string
 }
 
-/** A request that the handler has refused, and where its answer lies in the user's output. */
-export interface MarkedRefusal {
-  user: PublicKey
-  index: number
-  offset: number
-  length: number
-}
-
-/** A request that was refused in an earlier run of the same execution. The library must only repeat its answer. */
-export interface PinnedRefusal {
-  user: PublicKey
-  index: number
-  /** In base64. */
-  answer: string
-}
-
 export interface Execution {
   /** The order in which to serve the users with input, as their places among the sorted keys. Without it, the keys decide. */
   order?: number[] | undefined
@@ -116,8 +100,6 @@ export interface Execution {
   /** Counts as one of a new network's first ledgers, whatever its number. Only `check` sets it. */
   isYoung?: true
   undone?: UndoneRequest[]
-  /** A library marks its refusals only if this is present. */
-  pinned?: PinnedRefusal[]
   /** How the calls of `collect` and `median` ended on the network, in base64. Only a replay sets it. */
   partyRecord?: string | undefined
   /** Requests may exceed their budget, because the network has already kept this execution. */
@@ -172,10 +154,6 @@ export interface ExecutionOutcome {
   overrun?: string
   /** The program has ended the run to have its request undone. `limitMs` is the time that all runs may take. */
   undo?: { note: string; limitMs: number }
-  /** Present if a successful run has marked any. `limitMs` is the time that further runs may take. */
-  refusals?: { list: MarkedRefusal[]; limitMs: number }
-  /** Present if the state has been scanned since this run. */
-  stateRoot?: Hash
   /** The failure may come from what an earlier execution has left in a resident program. A new process would show it. */
   mayBeInherited?: boolean
   /** Roughly how long each user's marked requests took, in ms. Quick requests are missing. */

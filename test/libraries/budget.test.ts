@@ -9,7 +9,6 @@ import { WIRE } from '../../src/base/model/wire.ts'
 import { PACKAGE_DIR } from '../../src/base/util/package.ts'
 import { ContractRunner, DEFAULT_LIMITS, type Execution } from '../../src/contract/index.ts'
 import { executeWithRetry } from '../../src/engine/replication/execution/retry-run.ts'
-import type { StateStore } from '../../src/storage/state/index.ts'
 import { makeTempDir } from '../helpers/cluster.ts'
 import { MISSING_LANGUAGES, needsLanguage } from '../helpers/projects.ts'
 import { findPython } from '../helpers/python.ts'
@@ -129,8 +128,7 @@ describe('the node', () => {
   it.each(['late crash', 'late loop', 'poison'])('blames no later ledger for what is left behind: %s', async (word) => {
     const { run, runner } = await start('node', true)
     const lifecycle = { isDraining: false, signal: new AbortController().signal }
-    const state = { expectWrites() {} } as StateStore
-    const parts = { runner, lifecycle, state, stateRepair: { rollBack: async () => true } }
+    const parts = { runner, lifecycle, state: { expectWrites() {} }, stateRepair: { rollBack: async () => true } }
     // On a busy machine, the timer may fire within its own ledger.
     await expect.poll(async () => (await run(`${word}\n`)).status, { timeout: 30_000 }).toBe('ok')
     if (word !== 'poison') await delay(1000)

@@ -116,18 +116,6 @@ describe('the test harness for Node.js', () => {
     expect(await Promise.all(answers)).toEqual(['you may not send this request', 'join', 'post'])
   })
 
-  it('undoes what a refused request has written to a file', async () => {
-    const source = `import { appendFileSync, readFileSync } from 'node:fs'
-      import { Refusal, serve } from './hp-contract.mjs'
-      serve(({ text }) => {
-        appendFileSync('state/log', text)
-        return text === 'b' ? new Refusal('no') : readFileSync('state/log', 'utf8')
-      })`
-    const alice = (await startNetwork(write('bin/own-file.mjs', source))).user('alice')
-    const answers = ['a', 'b', 'c'].map((text) => alice.request(text).catch(({ message }) => message))
-    expect(await Promise.all(answers)).toEqual(['a', 'no', 'ac'])
-  })
-
   it("gives a user's events, and an error for a topic that users never get", async () => {
     const source = `import { serve } from '../../bin/hp-contract.mjs'
       serve(({ user }, ledger) => {
@@ -319,6 +307,6 @@ serve((request, ledger) => request.text === 'count' ? ledger.state.get('runs') :
 
 it('the test harness for Python passes its tests', needsLanguage('python'), () => {
   const { status, stderr } = spawnSync('python3', ['-B', '-m', 'unittest', 'bin/test_harness.py'], { cwd: project })
-  expect(String(stderr)).toMatch(/Ran 22 tests.*OK/s)
+  expect(String(stderr)).toMatch(/Ran 21 tests.*OK/s)
   expect(status).toBe(0)
 })

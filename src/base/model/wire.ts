@@ -77,9 +77,7 @@ const RULES_OF_HISTORY = {
   /** Every output list has a salt, and not only one with signed requests or private events. */
   saltedOutputs: 11,
   /** The config may hold `patchSalt`. */
-  hiddenPatch: 11,
-  /** An execution is repeated without its refused requests if the program has written files of its own. */
-  pinnedRefusals: 11
+  hiddenPatch: 11
 } as const
 
 /** The range of wire versions whose rules this release follows, and the version that brought each feature. */

@@ -20,7 +20,6 @@ import type {
 import { executeUndoing } from '../../contract/run/undo.ts'
 import { openStateStore } from '../../engine/replication/stopped.ts'
 import { recordAnswers } from '../../engine/run/ledger-requests.ts'
-import { executeWithoutRefusedWrites } from '../../engine/run/refused-writes.ts'
 import { contractLimits, createRunner, type RunnerPlace } from '../../engine/run/runner.ts'
 import { LocalResult } from '../../storage/compare/index.ts'
 import { isStateError, OPEN_READ, rootOf, type StateStore } from '../../storage/state/index.ts'
@@ -88,16 +87,12 @@ export class ScratchNode {
     runner.setLimits({ ...contractLimits(config, execution.config ?? config.consensus), ...limits })
     const continues = this.#leftRoot === state.committedRoot
     const rollBack = () => state.rollback().then(() => !signal.aborted)
-    const execute = (first: Execution) => executeUndoing((each) => runner.execute(each), rollBack, first)
-    const outcome = await executeWithoutRefusedWrites(
-      { execute, rollBack, state },
-      {
-        continues,
-        isUntimed: true,
-        ...(this.program && { program: this.program }),
-        ...execution
-      }
-    ).finally(() => signal.removeEventListener('abort', kill))
+    const outcome = await executeUndoing((each) => runner.execute(each), rollBack, {
+      continues,
+      isUntimed: true,
+      ...(this.program && { program: this.program }),
+      ...execution
+    }).finally(() => signal.removeEventListener('abort', kill))
     signal.throwIfAborted()
     const failure = outcome.reason ?? (await this.#scan(outcome))
     const before = state.committedTree
@@ -137,9 +132,9 @@ export class ScratchNode {
    * Hashes the state. Returns an error message if the contract has left files that a state cannot hold, and otherwise
    * null.
    */
-  async #scan({ written, stateRoot }: ExecutionOutcome): Promise<string | null> {
+  async #scan({ written }: ExecutionOutcome): Promise<string | null> {
     try {
-      if (stateRoot === undefined) await this.state.scan(written)
+      await this.state.scan(written)
       return null
     } catch (error) {
       if (!isStateError(error, 'unsupported-entry', 'limit', 'changing')) throw error

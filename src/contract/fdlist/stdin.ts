@@ -35,7 +35,6 @@ export function encodeFdList(
     npl,
     order: execution.order,
     partyRecord: execution.partyRecord,
-    pinned: budgeted?.pinned,
     // A number, because Python contracts may read this text with `eval`, which does not know `true`.
     privateEvents: takesPrivateEvents(execution, isReadOnly) ? 1 : undefined,
     pubkey: publicKey,

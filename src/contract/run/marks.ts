@@ -23,7 +23,7 @@ import type { ConsensusConfig, PublicKey } from '../../base/model/index.ts'
 import { isInJobRange, JOB_INDEXES, type JobReport, standsForJobs } from '../../base/model/jobs.ts'
 import type { RequestReport, StopCause } from '../../base/model/retry.ts'
 import { WIRE, wireOf } from '../../base/model/wire.ts'
-import type { Execution, MarkedRefusal, PartyVerdict } from '../types.ts'
+import type { Execution, PartyVerdict } from '../types.ts'
 import { JobMeter } from './job-meter.ts'
 import { suspectAmongJobs } from './job-suspect.ts'
 import { type LineActivity, SharedPause } from './shared-pause.ts'
@@ -39,17 +39,7 @@ const UNDO_BUDGETS = 2
 const GAP_MS_MAX = 250
 const MARK_BYTES = 12
 const FILE_BYTES_MAX = 16 * 1024 * 1024
-const KINDS = {
-  request: 1,
-  wait: 2,
-  end: 3,
-  leftover: 4,
-  nextJob: 5,
-  jobFunction: 6,
-  jobError: 7,
-  partyTimeout: 11,
-  refusal: 12
-}
+const KINDS = { request: 1, wait: 2, end: 3, leftover: 4, nextJob: 5, jobFunction: 6, jobError: 7, partyTimeout: 11 }
 const VERDICT_KINDS: Record<number, PartyVerdict> = { 8: 'accepted', 9: 'rejected', 10: 'silent' }
 
 interface Mark {
@@ -104,7 +94,6 @@ export class RequestClock {
   overrun: string | undefined
   /** What the library has said of its calls on the party line. */
   readonly party = { hasTimedOut: false, verdicts: new Map<PublicKey, PartyVerdict>() }
-  readonly refusals: MarkedRefusal[] = []
   readonly #execution: Execution
   readonly #budget: Budget
   #keys: PublicKey[] | undefined
@@ -142,9 +131,9 @@ export class RequestClock {
   }
 
   /** The fields that are added to the execution's JSON object. @param marks the descriptor's number in the program */
-  facts(marks: number): { budget: number; marks: number } & Pick<Execution, 'stopped' | 'allJobs' | 'pinned'> {
-    const { stopped, allJobs, pinned } = this.#execution
-    return { budget: this.#budget.ms, marks, stopped, ...(allJobs && { allJobs }), ...(pinned && { pinned }) }
+  facts(marks: number): { budget: number; marks: number } & Pick<Execution, 'stopped' | 'allJobs'> {
+    const { stopped, allJobs } = this.#execution
+    return { budget: this.#budget.ms, marks, stopped, ...(allJobs && { allJobs }) }
   }
 
   /**
@@ -287,11 +276,6 @@ export class RequestClock {
     return true
   }
 
-  #takeRefusal(offset: number, length: number): void {
-    const { user, index = 0 } = this.#last ?? {}
-    if (user !== undefined) this.refusals.push({ user, index, offset, length })
-  }
-
   /** Reads the marks that are new, and returns the last one. */
   #read(): Mark | null {
     if (this.#fd === null) return null
@@ -313,10 +297,6 @@ export class RequestClock {
       const user = this.#keys[bytes.readUInt16BE(at + 2)]
       const index = bytes.readUInt32BE(at + 4)
       if (this.#takePartyMark(kind, index)) continue
-      if (kind === KINDS.refusal) {
-        this.#takeRefusal(index, bytes.readUInt32BE(at + 8))
-        continue
-      }
       if (kind === KINDS.nextJob) {
         this.#nextJobMs = (Math.floor(this.#execution.timeMs / 1000) + index) * 1000
         continue

@@ -64,8 +64,6 @@ func (l *Ledger) serveUser(user string, place int, input string, handle Handler,
 		messages = splitMessages(input)
 	}
 	for index, m := range messages {
-		pinned, isPinned := l.pinned[messageOf{user, index}]
-		hasRun := false
 		failure := l.transact(loggedRequest{user, m, l.State.readOnly}, func() {
 			if !mayServe {
 				panic(behindJobs)
@@ -76,10 +74,6 @@ func (l *Ledger) serveUser(user string, place int, input string, handle Handler,
 			if m.refusal != "" {
 				panic(m.refusal)
 			}
-			if isPinned {
-				panic(Refusal("refused in an earlier run"))
-			}
-			hasRun = true
 			answer := must(handle(&Request{user, []byte(m.payload), m.payload, l.State.readOnly}, l))
 			if err, failed := answer.(error); failed {
 				panic(err)
@@ -88,27 +82,10 @@ func (l *Ledger) serveUser(user string, place int, input string, handle Handler,
 				panic(Refusal("the answer is too large"))
 			}
 		})
-		if failure == nil {
-			continue
-		}
-		answer, offset := pinned, len(l.outputs[user])
-		if !isPinned {
-			answer = m.quote + encode(m.id, failure, l.raw)
-		}
-		// Silence after a line would look like success.
-		if !l.write(user, answer, errorEighths) {
-			l.write(user, encode(m.id, Refusal("the error is too large"), l.raw), errorEighths)
-		}
-		if hasRun {
-			l.Party.marks.refusal(offset, len(l.outputs[user])-offset)
+		if failure != nil {
+			l.write(user, m.quote+encode(m.id, failure, l.raw), errorEighths)
 		}
 	}
-}
-
-// messageOf names one of a user's messages in a ledger.
-type messageOf struct {
-	user  string
-	index int
 }
 
 // Options are the options of ServeWith.
@@ -154,16 +131,10 @@ type marks struct {
 		User, Reason string
 		First, Last  int64
 	}
-	// Not nil if the node takes marks of refusals: the requests that an earlier run of this execution has refused.
-	Pinned []struct {
-		User   string
-		Index  int
-		Answer []byte
-	}
 	last []byte // Nil outside of the requests.
 }
 
-const markRequest, markWait, markEnd, markNextJob, markJobFunction, markJobError, markRefusal = 1, 2, 3, 5, 6, 7, 12
+const markRequest, markWait, markEnd, markNextJob, markJobFunction, markJobError = 1, 2, 3, 5, 6, 7
 
 // request marks a message, and returns the reason if the nodes have agreed that it must not run.
 func (m *marks) request(user string, place, index int) string {
@@ -230,17 +201,6 @@ func (m *marks) jobLimit() (least int64) {
 // nextJob tells the node how long after this ledger's time the next job is due.
 func (m *marks) nextJob(seconds int64) { m.tell(markNextJob, min(seconds, 1<<32-1)) }
 
-// refusal says that the handler has refused the request that was marked last, and where the answer lies in its user's
-// output. The node then undoes what the handler has written without the library.
-func (m *marks) refusal(offset, length int) {
-	if m.Marks != 0 && m.Pinned != nil {
-		mark := [12]byte{1: markRefusal}
-		binary.BigEndian.PutUint32(mark[4:], uint32(offset))
-		binary.BigEndian.PutUint32(mark[8:], uint32(length))
-		must(syscall.Write(m.Marks, mark[:]))
-	}
-}
-
 // tell writes a mark that belongs to no request.
 func (m *marks) tell(kind byte, value int64) {
 	if m.Marks != 0 {
@@ -278,10 +238,6 @@ func newLedger(given facts, users []string, store *tree, party *line, raw bool) 
 	l.mayEmitTo = given.PrivateEvents == 1
 	for _, node := range given.UNL {
 		l.Party.unl[node] = true
-	}
-	l.pinned = map[messageOf]string{}
-	for _, each := range given.Pinned {
-		l.pinned[messageOf{each.User, each.Index}] = string(each.Answer)
 	}
 	l.order = given.Order
 	for place, user := range users {

@@ -32,8 +32,6 @@ type Ledger struct {
 	order                          []int
 	allUsers                       []string // The ledger's users with the clock, to which the places in order refer.
 	jobs                           jobs
-	// The answers of the requests that must not run again.
-	pinned map[messageOf]string
 	// Outputs are held back, so that a failed request can put back what they were before it.
 	outputs, before map[string][]byte
 }

@@ -6,8 +6,7 @@
  *
  * Each request is atomic. If its handler throws, its changes to the key-value state, the database, the files, the
  * outputs and the events are undone, the user gets an error, and the other requests go on. The text of an unexpected
- * error never reaches an output, because it may differ between nodes. What the handler has written without the library
- * is undone by the node, which repeats the execution with that request in `pinned`.
+ * error never reaches an output, because it may differ between nodes.
  *
  * one-shot.ts, resident.ts and the test harness supply the inputs and deliver the outputs.
  */
@@ -81,8 +80,6 @@ export interface Job {
   cache?: Cache | undefined
   /** Tells the test harness that `onLedger` has thrown something other than a refusal. */
   onLedgerError?: (error: unknown) => void
-  /** Tells the test harness that the handler has refused a request, in the form of `pinned`. */
-  onRefusal?: (user: string, index: number, answer: string) => void
   /** Tells the test harness that a scheduled job has failed. */
   onJobError?: (name: string, error: unknown) => void
   /** Tells the test harness which jobs have run, and whether due ones were left for a later ledger. */
@@ -134,8 +131,6 @@ export class Execution {
   readonly #party: Party
   readonly #jobs: Jobs
   readonly #ledger: Ledger
-  /** The answers of the requests that must not run again, by user and index. */
-  readonly #pinned = new Map<string, string>()
   #request: object | null = null
 
   constructor(job: Job, contract: Contract) {
@@ -146,7 +141,6 @@ export class Execution {
       if (this.#request !== null && (origin.getStore() ?? this.#request) === this.#request) return
       throw new Error(`${call} came after its request had ended: await everything that a handler starts`)
     }
-    for (const { user, index, answer } of facts.pinned ?? []) this.#pinned.set(`${user} ${index}`, atob(answer))
     this.#job = job
     this.#contract = contract
     this.#readOnly = facts.readonly === true
@@ -314,16 +308,11 @@ export class Execution {
     ]
     let count = 0
     for (const { id, payload, quote = '', lineEnd } of isRaw || readOnly ? whole() : splitMessages(input)) {
-      const index = count
-      const pinned = this.#pinned.size > 0 ? this.#pinned.get(`${user} ${index}`) : undefined
-      let hasRun = false
       let checkUse = (): void => {}
       const ask = (): unknown => {
-        const stopped = obstacle ?? marks.request(user, place, index)
+        const stopped = obstacle ?? marks.request(user, place, count)
         if (++count > limits.userMessages) throw new Refusal('too many messages in one ledger')
         if (stopped !== undefined) throw new Refusal(stopped)
-        if (pinned !== undefined) throw new Refusal('refused in an earlier run')
-        hasRun = true
         if (atGate !== null) return verdictOf(() => this.#judge(user, payload))
         if (!readOnly && !isRaw && payload?.startsWith(UPLOAD_MARK)) return this.#serveUpload(user, payload)
         const [request, check] = requestOf(user, payload, readOnly)
@@ -341,21 +330,9 @@ export class Execution {
         const encoded = isFile ? encodeFileOfRead(answer, question) : encode(id, answer, isRaw)
         if (!this.#outputs.add(user, quote + encoded, SHARE.answer)) throw new Refusal('the answer is too large')
       })
-      if (refusal !== null) {
-        const offset = this.#outputs.sizeOf(user)
-        const answer = this.#addError(user, pinned ?? quote + encode(id, refusal, isRaw), id)
-        if (hasRun) marks.refusal(offset, answer.length)
-        if (hasRun) this.#job.onRefusal?.(user, index, btoa(answer))
-      }
+      if (refusal !== null) this.#outputs.add(user, quote + encode(id, refusal, isRaw), SHARE.error)
       if (count > limits.userMessages) break
     }
-  }
-
-  /** Returns what was added. An error that does not fit is shortened, because silence after a line looks like success. */
-  #addError(user: string, error: string, id: Message['id']): string {
-    if (this.#outputs.add(user, error, SHARE.error)) return error
-    const short = encode(id, new Refusal('the error is too large'), this.#isRaw)
-    return this.#outputs.add(user, short, SHARE.error) ? short : ''
   }
 
   /** Rejects with a Refusal if the message may not enter a ledger. */

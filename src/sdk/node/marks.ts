@@ -22,11 +22,9 @@ export interface BudgetFacts {
   allJobs?: 1 | undefined
   /** Present if the node takes the frame `undo`: the notes of this execution's earlier runs, in base64. */
   undone?: { user: string; index: number; note: string }[]
-  /** Present if the node takes marks of refusals: the requests that an earlier run has refused, with answers in base64. */
-  pinned?: { user: string; index: number; answer: string }[]
 }
 
-const KINDS = { request: 1, wait: 2, end: 3, leftover: 4, nextJob: 5, jobFunction: 6, jobError: 7, refusal: 12 }
+const KINDS = { request: 1, wait: 2, end: 3, leftover: 4, nextJob: 5, jobFunction: 6, jobError: 7 }
 /** The kinds that say what has become of a validator's values in `party.collect`, and that a call has timed out. */
 const PARTY_KINDS = { accepted: 8, rejected: 9, silent: 10, timeout: 11 }
 const JOB_RANGE = 2 ** 27
@@ -135,21 +133,12 @@ class Marks {
     this.#tell(PARTY_KINDS[kind], place)
   }
 
-  /**
-   * Says that the handler has refused the request that was marked last, and where the answer lies in its user's output.
-   * An adapter has its own way to undo a request.
-   */
-  refusal(offset: number, length: number): void {
-    if (this.facts.pinned !== undefined && this.proposedMs === 0) this.#tell(KINDS.refusal, offset, length)
-  }
-
-  /** Writes a mark that begins no request. */
-  #tell(kind: number, value: number, second = 0): void {
+  /** Writes a mark that belongs to no request. */
+  #tell(kind: number, value: number): void {
     if (this.facts.marks === undefined) return
     const mark = Buffer.alloc(this.#mark.length)
     mark.writeUInt16BE(kind, 0)
     mark.writeUInt32BE(value, 4)
-    mark.writeUInt32BE(second, 8)
     fs.writeSync(this.facts.marks, mark)
   }
 

@@ -23,10 +23,6 @@ export class Outputs {
     )
   }
 
-  sizeOf(user: string): number {
-    return this.#sizes.get(user) ?? 0
-  }
-
   /** Adds the data if it fits within `share` of the limits. */
   add(user: string, data: string, share: number): boolean {
     const room = Math.min(

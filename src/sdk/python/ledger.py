@@ -1,8 +1,7 @@
 """The `Ledger` that a handler gets, which also runs the requests of one ledger or read for serving.py.
 
 Each request is atomic. If its handler raises an error, its changes to the key-value state, the database, the files, the
-outputs and the events are undone, the user gets an error, and the other requests go on. What the handler has written
-without the library is undone by the node, which repeats the execution with that request pinned.
+outputs and the events are undone, the user gets an error, and the other requests go on.
 """
 
 import sys
@@ -71,7 +70,6 @@ class Ledger:
         self._file_writes: list[bytes | memoryview] = []
         self._is_in_request = False
         self._on_ledger_failure: str | None = None  # For the test harness.
-        self._first_refusal: tuple[str, int, bytes] | None = None  # The same: its user, index and answer.
         self._draws = self._output_bytes = 0
         # Outputs are held back, so that the writes of a failed request can be withdrawn.
         self._outputs = {user: bytearray() for user in self.users}
@@ -306,16 +304,12 @@ class Ledger:
             return True
 
         def answer() -> None:
-            nonlocal has_run
             if reason := obstacle or self._marks.request(user, place, count - 1):
                 raise Refusal(reason)
             if count > Limits.user_messages:
                 raise Refusal("too many messages in one ledger")
             if payload is None:
                 raise Refusal("malformed frame")
-            if pinned is not None:
-                raise Refusal("refused in an earlier run")
-            has_run = True
             value: object
             if at_gate:
                 value = judge(payload)
@@ -345,17 +339,5 @@ class Ledger:
         elif self._raw or self._read_only:
             messages = iter([(question[0] if question else b"-", data[:-1] if data.endswith(b"\n") and not self._raw else data, b"")])
         for count, (request_id, payload, quote) in zip(range(1, Limits.user_messages + 2), messages):
-            pinned, has_run = self._marks.pinned.get((user, count - 1)), False
             if refusal := self._transact(describe, answer):
-                error = quote + _encode(request_id, refusal, self._raw) if pinned is None else pinned
-                error = self._write_error(user, error, request_id)
-                if has_run:
-                    self._marks.refusal(len(self._outputs[user]) - len(error), len(error))
-                    self._first_refusal = self._first_refusal or (user, count - 1, error)
-
-    def _write_error(self, user: str, error: bytes, request_id: bytes | None) -> bytes:
-        """Returns what was written. An error that does not fit is shortened, because silence after a line looks like success."""
-        if self._write(user, error, _ERROR_SHARE):
-            return error
-        short = _encode(request_id, Refusal("the error is too large"), self._raw)
-        return short if self._write(user, short, _ERROR_SHARE) else b""
+                self._write(user, quote + _encode(request_id, refusal, self._raw), _ERROR_SHARE)

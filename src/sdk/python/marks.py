@@ -9,7 +9,7 @@ import os
 
 
 class _Marks:
-    REQUEST, WAIT, END, NEXT_JOB, JOB_FUNCTION, JOB_ERROR, REFUSAL = 1, 2, 3, 5, 6, 7, 12
+    REQUEST, WAIT, END, NEXT_JOB, JOB_FUNCTION, JOB_ERROR = 1, 2, 3, 5, 6, 7
     # The kinds that say what has become of a validator's values in `party.collect`, and that a call has timed out.
     PARTY_KINDS = {"accepted": 8, "rejected": 9, "silent": 10, "timeout": 11}
     # Where the indexes for scheduled jobs begin, which no real message has. protocols/jobs.md has their meaning.
@@ -24,13 +24,6 @@ class _Marks:
         self.job_budget_ms: int = facts.get("budget", 2000)
         # In a test, a check or a dry run, no later ledger would run the due jobs that this one leaves.
         self.expects_ticks = self._fd is not None and not facts.get("allJobs")
-        # The answers of the requests that an earlier run of this execution has refused, and that must not run again.
-        self.pinned: dict[tuple[str, int], bytes] = {}
-        if facts.get("pinned"):
-            import binascii
-
-            self.pinned = {(each["user"], each["index"]): binascii.a2b_base64(each["answer"]) for each in facts["pinned"]}
-        self._takes_refusals = "pinned" in facts
         self._request: bytes | None = None
         self.is_watched = False
 
@@ -102,15 +95,10 @@ class _Marks:
         """`place` is the validator's index among the sorted keys."""
         self._tell(self.PARTY_KINDS[kind], place)
 
-    def refusal(self, offset: int, length: int) -> None:
-        """Says that the handler has refused the request that was marked last, and where the answer lies in its user's output."""
-        if self._takes_refusals:
-            self._tell(self.REFUSAL, offset, length)
-
-    def _tell(self, kind: int, value: int, second: int = 0) -> None:
-        """Writes a mark that begins no request."""
+    def _tell(self, kind: int, value: int) -> None:
+        """Writes a mark that belongs to no request."""
         if self._fd is not None:
-            os.write(self._fd, (kind << 80 | value << 32 | second).to_bytes(12, "big"))
+            os.write(self._fd, (kind << 80 | value << 32).to_bytes(12, "big"))
 
     def end_requests(self, has_inputs: bool) -> None:
         """With inputs, the node waits for a mark, even if no request has run."""

@@ -4,7 +4,6 @@ It has no consensus: for each ledger, it runs the contract once for each validat
 outputs and states. A difference fails the test as nondeterminism.
 """
 
-import base64
 import fnmatch
 import functools
 import json
@@ -25,8 +24,6 @@ from .validators import Validator, _Seat, _Stage, _hash_of
 _START_OF_2030 = 1893456000
 # The harness gives up on due jobs after this many ledgers.
 _JOB_LEDGERS_MAX = 1000
-# The library undoes a refused request in these entries of the state.
-_STORES = re.compile(r"(kv|kv\.tree|hp-files|hp-jobs|db\.sqlite(-wal|-shm|-journal)?|migrations\.(count|sums|tokens|fingerprints|earlier))(/|$)")
 
 
 @functools.cache
@@ -291,7 +288,7 @@ class Network:
             raise ValueError(f"a network's time never goes back, and it was {self._last_time}")
         self._seq, self._last_time = self._seq + 1, self.time
         private_before = list(self._private_files)
-        result, has_used_party_line = self._execute_without_refused_writes(inputs, instead)
+        result, has_used_party_line = self._execute_all(inputs, instead, self._private_files)
         # What validators tell each other may rightly differ from run to run.
         if not (inputs or instead or has_used_party_line or self._program.has_job_failed):
             self._repeat_jobs(result, private_before)
@@ -299,32 +296,18 @@ class Network:
         self._note_events(outputs["events"])
         return outputs
 
-    def _execute_without_refused_writes(self, inputs: dict[str, bytes], instead: dict) -> tuple[tuple[dict, dict], bool]:
-        """As a node does, repeats the ledger without a refused request if the program has changed files of its own."""
-        pinned: list[dict] = []
-        while True:
-            result, has_used_party_line = self._execute_all(inputs, instead, self._private_files, pinned)
-            honest = next(each for each in self.validators if not each.is_down and each.lie is None)
-            refusal = self._program.first_refusals[honest.key]
-            if refusal is None or all(_STORES.match(path) for path, _ in self._state.items() ^ result[1].items()):
-                return result, has_used_party_line
-            if has_used_party_line:
-                raise LedgerFailed("a refused request may have written files in state/, which cannot be undone after a call on the party line: keep the data in ledger.state or ledger.db")
-            user, index, answer = refusal
-            pinned.append({"user": user, "index": index, "answer": base64.b64encode(answer).decode()})
-
     def _repeat_jobs(self, first: tuple[dict, dict], private_files: list[dict]) -> None:
         """No answer shows what a job has done, so its ledger is compared with a second run, even with only one validator."""
         if not (names := list(dict.fromkeys(self._program.jobs_ran))):
             return
         with _other_clock(self._program.list_namespaces()):
-            second, _ = self._execute_all({}, {}, private_files, [])
+            second, _ = self._execute_all({}, {}, private_files)
         if difference := _describe_difference(first, second):
             which = f"the job {names[0]}" if len(names) == 1 else f"one of the jobs {', '.join(names[:5])}{' and others' * (len(names) > 5)}"
             hook = ", or on_ledger," if self._program.parts["on_ledger"] else ""
             raise LedgerFailed(f"{which}{hook} is not deterministic: two runs differ in {difference}")
 
-    def _execute_all(self, inputs: dict[str, bytes], instead: dict, private_files: list[dict], pinned: list[dict]) -> tuple[tuple[dict, dict], bool]:
+    def _execute_all(self, inputs: dict[str, bytes], instead: dict, private_files: list[dict]) -> tuple[tuple[dict, dict], bool]:
         """Returns the outputs and the state on which the honest validators agree, and whether they have used the party line."""
         stage, users = _Stage(self.validators), sorted(self._users)
         # Named users are served in the order of their seeds. Projects' tests may rely on it.
@@ -336,7 +319,7 @@ class Network:
                 os.chdir(folders[index])
 
             def run(seat: _Seat) -> tuple[dict, dict]:
-                facts = {**self._facts_of(seat.index), "events": True, "privateEvents": 1, "order": order, "pinned": pinned}
+                facts = {**self._facts_of(seat.index), "events": True, "privateEvents": 1, "order": order}
                 outputs = self._program.execute(facts, users, inputs, seat, instead)
                 return outputs, _read_files(folders[seat.index] / "state")
 

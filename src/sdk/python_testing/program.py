@@ -32,7 +32,6 @@ class _Program:
         self.bin = next((folder for folder in self.path.parents if folder.name == "bin"), self.path.parent)
         self.has_on_ledger_failed = self.has_job_failed = self.is_behind = False
         self.jobs_ran: list[str] = []
-        self.first_refusals: dict[str, tuple[str, int, bytes] | None] = {}  # Of each validator's last execution.
 
     def load(self, state: dict) -> None:
         """Runs the contract's file again, and captures what it gives to `serve`."""
@@ -73,6 +72,5 @@ class _Program:
             self.has_on_ledger_failed = True
         if ledger._jobs.has_failed:
             self.has_job_failed = True
-        self.first_refusals[facts["pubkey"]] = getattr(ledger, "_first_refusal", None)
         self.jobs_ran, self.is_behind = ledger._jobs.ran, ledger._jobs.is_behind
         return {**{user: bytes(output) for user, output in ledger._outputs.items()}, "events": bytes(ledger._events)}

@@ -12,7 +12,6 @@ import type { Facts } from '../node/execution.ts'
 import type { Parts } from '../node/harness-hook.ts'
 import { Jobs } from '../node/jobs.ts'
 import { EVENTS } from '../node/outputs.ts'
-import { isOwnPath } from '../node/own-files.ts'
 import type { Line } from '../node/party.ts'
 import { UPLOAD_MARK } from '../node/uploads.ts'
 import type { TestNetwork, TestOptions, TestUser, TestValidator } from './api.ts'
@@ -40,13 +39,7 @@ interface Outcome {
   /** What the library has said of its jobs. */
   jobs: { ran: string[]; isBehind: boolean }
   hasUsedPartyLine: boolean
-  firstRefusal: Pinned[number] | undefined
 }
-
-type Pinned = NonNullable<Facts['pinned']>
-
-const differInOwnFiles = (one: Files, other: Files): boolean =>
-  [...one.keys(), ...other.keys()].some((path) => isOwnPath(path) && !isDeepStrictEqual(one.get(path), other.get(path)))
 
 function describeDifference(one: Outcome, other: Outcome): string | null {
   const findIn = (a: Map<string, unknown>, b: Map<string, unknown>) =>
@@ -327,7 +320,7 @@ export class SimulatedNetwork implements TestNetwork {
     this.#lastTime = this.time
     this.#seq++
     const privateBefore = [...this.#privateFiles]
-    const [agreed, ...others] = await this.#executeWithoutRefusedWrites(inputs, instead)
+    const [agreed, ...others] = await this.#executeAll(inputs, instead, this.#privateFiles)
     if (agreed === undefined) throw new Error('no honest validator is up')
     for (const other of others) {
       const difference = describeDifference(agreed, other)
@@ -345,20 +338,6 @@ export class SimulatedNetwork implements TestNetwork {
       for (const { id, value } of all) if (id === '-' && !(isRaw && inputs.has(key))) user.messages.push(value)
     }
     return answers
-  }
-
-  /** As a node does, repeats the ledger without a refused request if the program has changed files of its own. */
-  async #executeWithoutRefusedWrites(inputs: Map<string, string>, instead?: Partial<Parts>): Promise<Outcome[]> {
-    for (const pinned: Pinned = []; ;) {
-      const outcomes = await this.#executeAll(inputs, instead, this.#privateFiles, pinned)
-      const [first] = outcomes
-      if (first?.firstRefusal === undefined || !differInOwnFiles(this.#state, first.state)) return outcomes
-      if (first.hasUsedPartyLine)
-        throw new Error(
-          'a refused request may have written files in state/, which cannot be undone after a call on the party line: keep the data in ledger.state or ledger.db'
-        )
-      pinned.push(first.firstRefusal)
-    }
   }
 
   /** No answer shows what a job has done, so its ledger is compared with a second run, even with only one validator. */
@@ -380,8 +359,7 @@ export class SimulatedNetwork implements TestNetwork {
   #executeAll(
     inputs: Map<string, string>,
     instead: Partial<Parts> | undefined,
-    privateFiles: Files[],
-    pinned: Pinned = []
+    privateFiles: Files[]
   ): Promise<Outcome[]> {
     const users = [...this.#users.keys()].sort()
     const inputOf = (user: string): string => inputs.get(user) ?? ''
@@ -400,13 +378,7 @@ export class SimulatedNetwork implements TestNetwork {
           process.chdir(folder)
         },
         run: async (line: Line): Promise<Outcome> => {
-          const facts: Facts = {
-            ...this.#factsOf(index),
-            events: true,
-            privateEvents: 1,
-            order: this.#orderOf(users),
-            pinned
-          }
+          const facts: Facts = { ...this.#factsOf(index), events: true, privateEvents: 1, order: this.#orderOf(users) }
           const seen = { jobs: { ran: [] as string[], isBehind: false }, hasUsedPartyLine: false }
           const onJobs = (ran: string[], isBehind: boolean): void => {
             seen.jobs = { ran, isBehind }
@@ -415,13 +387,9 @@ export class SimulatedNetwork implements TestNetwork {
             seen.hasUsedPartyLine = true
             line.send(message)
           }
-          let firstRefusal: Outcome['firstRefusal']
-          const onRefusal = (user: string, index: number, answer: string): void => {
-            firstRefusal ??= { user, index, answer }
-          }
-          const job = { facts, users, inputOf, line: { ...line, send }, onLedgerError, onJobError, onJobs, onRefusal }
+          const job = { facts, users, inputOf, line: { ...line, send }, onLedgerError, onJobError, onJobs }
           const outputs = await this.#program.execute(job, instead)
-          return { outputs, state: readFiles(join(folder, 'state')), firstRefusal, ...seen }
+          return { outputs, state: readFiles(join(folder, 'state')), ...seen }
         }
       }))
       const parts = all.filter(({ index }) => !this.validators[index]?.isDown)

@@ -48,6 +48,5 @@ export {
   type FileNode,
   rootOf,
   rootOfChunk,
-  sameNode,
   type TreeNode
 } from './tree/tree.ts'

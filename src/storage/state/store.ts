@@ -246,11 +246,6 @@ export class StateStore {
     return this.#run('scanning the state', () => this.#directory.scan(written))
   }
 
-  /** True if the last `scan` has found a write in one of the chosen top-level entries, even of the same content. */
-  wasWritten(isChosen: (name: string) => boolean): boolean {
-    return this.#directory.wasWritten(isChosen)
-  }
-
   /** Returns why there is not enough disk space to commit what the last scan found, or null. */
   checkRoomForCommit(): Promise<string | null> {
     return this.#run('looking for room for the state', async () => {

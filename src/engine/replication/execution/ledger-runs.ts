@@ -159,7 +159,7 @@ export class LedgerRuns {
       )
     let stateRoot: Hash
     try {
-      stateRoot = outcome.stateRoot ?? (await state.scan(outcome.written)).root
+      stateRoot = (await state.scan(outcome.written)).root
     } catch (error) {
       // Other errors are faults of this machine, and must not become a result. The scan can fill the disk when it turns
       // hard links into files.

@@ -8,12 +8,11 @@ import { ContractError, type ContractRunner, type Execution, type ExecutionOutco
 import { executeUndoing } from '../../../contract/run/undo.ts'
 import type { StateStore } from '../../../storage/state/index.ts'
 import type { Lifecycle } from '../../lifecycle/lifecycle.ts'
-import { executeWithoutRefusedWrites, type ScannedState } from '../../run/refused-writes.ts'
 import type { StateRepair } from './state-repair.ts'
 
 interface Parts {
   runner: Pick<ContractRunner, 'execute'>
-  state: Pick<StateStore, 'expectWrites'> & ScannedState
+  state: Pick<StateStore, 'expectWrites'>
   stateRepair: Pick<StateRepair, 'rollBack'>
   lifecycle: Pick<Lifecycle, 'isDraining' | 'signal'>
 }
@@ -31,8 +30,7 @@ export async function executeWithRetry(parts: Parts, execution: Execution): Prom
     state.expectWrites()
     return runner.execute(each)
   }
-  const runUndoing = (each: Execution) => executeUndoing(runOnce, rollBack, each)
-  const execute = (first: Execution) => executeWithoutRefusedWrites({ execute: runUndoing, rollBack, state }, first)
+  const execute = (first: Execution) => executeUndoing(runOnce, rollBack, first)
   try {
     const outcome = await execute(execution)
     const isSignalled = outcome.signal === 'SIGKILL' || outcome.signal === 'SIGTERM'

@@ -155,15 +155,6 @@ export async function visitWritten(
   }
 }
 
-/** True if an entry or anything below it was changed, or written again. A file that was only read again does not count. */
-export function isRewritten(before: Tracked | undefined, now: Tracked | undefined): boolean {
-  if (before === undefined || now === undefined || !sameNode(before.node, now.node)) return true
-  if (!isTrackedDir(before) && !isTrackedDir(now)) return before.ctimeNs !== now.ctimeNs
-  for (const [, old, child] of asDir(now)?.children.changesSince(asDir(before)?.children) ?? [])
-    if (isRewritten(old, child)) return true
-  return false
-}
-
 /** Makes the next scan read the file at `parts` again. */
 export async function distrust(dir: TrackedDir, [name = '', ...rest]: string[]): Promise<TrackedDir> {
   const child = dir.children.get(name)

@@ -30,7 +30,6 @@ import {
   distrust,
   findTracked,
   hasSameStat,
-  isRewritten,
   isTrackedDir,
   isTrusted,
   type TrackedDir,
@@ -87,8 +86,6 @@ export class StateDirectory {
   /** The state directory as last scanned. `#scannedRoot` is set only if that scan was complete. */
   #tracked: TrackedDir | undefined
   #scannedRoot: Hash | undefined
-  /** What `#tracked` was before the last call of `scan`. */
-  #beforeScan: TrackedDir | undefined
   /** When the last scan began. */
   #scannedAt: Moment | undefined
   /** Bounds what the last scan found changed: the bytes that it read, and those that the node had written. */
@@ -127,12 +124,6 @@ export class StateDirectory {
 
   get index(): ScanIndex {
     return { state: this.#tracked, snapshot: this.#snapshot.isIntact ? this.#snapshot.written : undefined }
-  }
-
-  wasWritten(isChosen: (name: string) => boolean): boolean {
-    for (const [name, before, now] of this.#tracked?.children.changesSince(this.#beforeScan?.children) ?? [])
-      if (isChosen(name) && isRewritten(before, now)) return true
-    return false
   }
 
   /** Makes the next scan read every file. */
@@ -175,7 +166,6 @@ export class StateDirectory {
     const writes =
       written.length > 0 ? await OwnWrites.of(written, this.#snapshot.scratchDir, this.#pageHashes) : undefined
     for (const { name } of written) this.#partlyRead.add(name)
-    this.#beforeScan = this.#tracked
     const [{ node }, { stats }] = await this.#track({ unsupported: 'throw', limits: this.#options.limits, writes })
     this.#options.guard?.lease.end()
     this.#pageHashes.trim(node)
