@@ -68,9 +68,20 @@ export async function restoreLoneNode(backup: string, node: string): Promise<voi
   await callJson(['forget-votes', node, '--force'])
 }
 
+/** Takes the changelog's steps, by which a Python project also leaves the system's Python. */
+export async function renewLibraries(project: string): Promise<void> {
+  const path = join(project, 'contract.json')
+  const { binargs, ...rest } = JSON.parse(await readFile(path, 'utf8'))
+  if (rest.binary === '/usr/bin/env' && binargs[0] === 'python3') {
+    await writeFile(path, JSON.stringify({ ...rest, binary: 'python3', binargs: binargs.slice(1) }))
+    await writeFile(join(project, '.python-version'), '3.15')
+  }
+  await callJson(['init', project, '--libraries'])
+}
+
 /** Gives the project today's library or adapter, and deploys it. */
 export async function deployRenewed(network: string, project: string): Promise<void> {
-  if (LIBRARIES.some((name) => existsSync(join(project, 'bin', name)))) await callJson(['init', project, '--libraries'])
+  if (LIBRARIES.some((name) => existsSync(join(project, 'bin', name)))) await renewLibraries(project)
   const { code, stderr } = await callCli([
     'deploy',
     ...(await listNodes(network)),

@@ -58,6 +58,7 @@ import {
   expectCommandsToWork,
   expectSound,
   recoverProject,
+  renewLibraries,
   restoreLoneNode,
   startStored
 } from '../helpers/stored-data.ts'
@@ -151,14 +152,6 @@ async function replaceInFile(path: string, ...pairs: [old: string, text: string]
     content = content.replaceAll(old, text)
   }
   await writeFile(path, content)
-}
-
-/** The changelog's step for a project that runs on the system's Python. */
-async function moveToOwnPython(project: string): Promise<void> {
-  const path = join(project, 'contract.json')
-  const { binargs, ...rest } = JSON.parse(await readFile(path, 'utf8'))
-  await writeFile(path, JSON.stringify({ ...rest, binary: 'python3', binargs: binargs.slice(1) }))
-  await writeFile(join(project, '.python-version'), '3.15')
 }
 
 /** Today's library must recognise the stored fingerprint of a step, and so refuse a project in which it has moved. */
@@ -265,8 +258,7 @@ describe.each(since(3).filter(isInDepth))('what else release 0.%s has stored', (
     expect(await client.request('three')).toEqual(['one', 'two', 'three'])
     if (since(8).includes(name)) {
       const project = join(base, 'notes')
-      await moveToOwnPython(project)
-      await callJson(['init', project, '--libraries'])
+      await renewLibraries(project)
       await replaceInFile(join(project, 'bin/contract.py'), [
         'add_table("tag")',
         'add_table("label"), add_table("tag")'

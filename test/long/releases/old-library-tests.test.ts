@@ -1,14 +1,14 @@
 // The previous release's own tests say how its contract libraries behaved. Today's must pass them.
 import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { cp } from 'node:fs/promises'
+import { cp, glob, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join, relative } from 'node:path'
 import { beforeAll, expect, it } from 'vitest'
 import { PACKAGE_DIR } from '../../../src/base/util/package.ts'
 import { makeTempDir } from '../../helpers/cluster.ts'
 import { checkOut, hasCommit, installPackages, PREVIOUS_RELEASE } from '../../helpers/old-release.ts'
 import { runOldTests } from '../../helpers/old-tests.ts'
-import { compilePythonLibrary, pathToPython } from '../../helpers/python.ts'
+import { compilePythonLibrary, findPython, pathToPython } from '../../helpers/python.ts'
 import { installBetterSqlite, NEEDS_CXX } from '../../helpers/sqlite-builds.ts'
 
 const { name, commit } = PREVIOUS_RELEASE
@@ -72,11 +72,21 @@ function chooseFiles(): string[] {
   )
 }
 
+/** The release's tests start the system's Python, which may be too old for today's library. */
+async function replacePython(dir: string): Promise<void> {
+  for await (const file of glob('test/{helpers,libraries}/*.ts', { cwd: dir })) {
+    const code = await readFile(join(dir, file), 'utf8')
+    const python = /'\/usr\/bin\/python3'|(?<=\[|binary: )'python3'(?=, ('-B'|args))/g
+    await writeFile(join(dir, file), code.replace(python, JSON.stringify(findPython())))
+  }
+}
+
 /** Checks the release out, and puts today's libraries wherever its tests look for its own. */
 async function prepare(): Promise<string> {
   const dir = await makeTempDir()
   const paths = ['src', 'test', 'scripts', 'docs', 'templates', 'package.json', 'tsconfig.json']
   checkOut(commit, paths, dir, installPackages(commit))
+  await replacePython(dir)
   await cp(join(PACKAGE_DIR, 'dist/sdk'), join(dir, 'dist/sdk'), { recursive: true })
   for (const file of ['hp_contract.py', 'hp_testing.py', 'hp_client.py', 'hp.go'])
     await cp(join(dir, 'dist/sdk', file), join(dir, 'src/sdk', file))
