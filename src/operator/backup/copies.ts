@@ -36,7 +36,7 @@ const OVERDUE_MS = 3_600_000
 const FAILED_READS_MAX = 3
 
 /** Only a backup that can bring the node back is recorded, and so are only its copies. */
-const counts = ({ lacksKeys, lacksProgram }: BackupResult): boolean => !lacksKeys && !lacksProgram
+const counts = (made: BackupResult): boolean => !made.lacksKeys && !made.lacksProgram && !made.lacksFiles
 
 export interface CopyOrder {
   folder: string

@@ -4,13 +4,24 @@
  * certificate. No peer has a copy, so a file is saved unless there is a reason against it, and a note names what is not.
  *
  * No hash covers these files, and a running contract may change them at any moment. Therefore:
- * - A file that vanishes, changes or cannot be read costs a note, and never the backup.
- * - No link is followed, not even one that replaces a folder meanwhile. The contract would otherwise get files into
- *   the backup that its sandbox hides, and could read them after a restore.
+ * - A file that vanishes, changes or cannot be read never prevents the backup. But one that lacks a file does not count.
+ * - No link outside cfg/ is followed, not even one that replaces a folder meanwhile. The contract would otherwise get
+ *   files into the backup that its sandbox hides, and could read them after a restore.
  */
 
 import { openSync, readSync, type Stats } from 'node:fs'
-import { type FileHandle, lstat, mkdir, open, opendir, readlink, realpath, symlink } from 'node:fs/promises'
+import {
+  type FileHandle,
+  lstat,
+  mkdir,
+  open,
+  opendir,
+  readFile,
+  readlink,
+  realpath,
+  stat,
+  symlink
+} from 'node:fs/promises'
 import { dirname, join, posix } from 'node:path'
 import { MIRROR_FOLDER } from '../../adapters/options.ts'
 import { readPieces, readRange, withFd, withOpen } from '../../base/util/files.ts'
@@ -36,6 +47,7 @@ const LARGE_BYTES = { file: 256 * 1024, all: 16 * 1024 * 1024 }
 /** Each look into a compressed file starts a program, so the search ends after so many that hold something else. */
 const UNPACKED_MAX = 32
 const IS_ARCHIVE = 'a backup holds no other backups or exports'
+const IS_OTHER_NODE = "that is another node's directory"
 const READ_ATTEMPTS = 3
 const NAMES_SHOWN = 8
 
@@ -115,6 +127,18 @@ export class PrivateFiles {
       else this.#omitted.delete(why)
     }
     this.#given.set(path, content)
+  }
+
+  /** Records that the node needs a file which the backup cannot have. */
+  lack(path: string, why: string): void {
+    this.#omit(path, why)
+  }
+
+  /** Names what a restored node may miss, with the reasons. It is complete once `write` has ended. */
+  describeLacking(): string[] {
+    return [...this.#omitted]
+      .filter(([why]) => why !== IS_ARCHIVE && why !== IS_OTHER_NODE)
+      .map(([why, paths]) => `${listSome(paths)} (${why})`)
   }
 
   get paths(): string[] {
@@ -251,19 +275,29 @@ export class PrivateFiles {
     const place = join(this.dir, path)
     const found = await lstat(place)
     if (found.isDirectory()) {
-      if (await isContractDir(place)) return this.#omit(path, "that is another node's directory")
+      if (await isContractDir(place)) return this.#omit(path, IS_OTHER_NODE)
       this.#outline.push({ kind: 'dir', path })
       folders.push(path)
     } else if (found.isSymbolicLink()) {
       const target = await readlink(place)
       if (checkLinkTarget(target, depthOf(path)) === undefined) this.#outline.push({ kind: 'link', path, target })
-      else this.#omit(path, 'a link must be relative, and stay within the node directory')
+      else if (!(await this.#followInCfg(path)))
+        this.#omit(path, 'a link must be relative, and stay within the node directory')
     } else if (found.isFile()) {
       // Each backup in the node's directory would otherwise hold all earlier ones.
       const head = readHead(place)
       if (beginsLikeArchive(head) || hasPackedName(path)) this.#omit(path, IS_ARCHIVE)
       else this.#files.push({ path, bytes: found.size, unpacker: findUnpacker(head) })
     }
+  }
+
+  /** Only the operator can make a link in cfg/, as to a key on another volume. Returns true if its target is saved. */
+  async #followInCfg(path: string): Promise<boolean> {
+    const place = join(this.dir, path)
+    const found = path.startsWith('cfg/') ? await stat(place).catch(() => null) : null
+    if (found?.isFile() !== true || found.size > PIECE_BYTES_MAX) return false
+    this.#given.set(path, await readFile(place))
+    return true
   }
 
   async #open(path: string): Promise<FileHandle | undefined> {

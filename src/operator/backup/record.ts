@@ -119,8 +119,9 @@ export async function recordBackup(
     if (!isHarmless) await save({ ...readRecord(dir), failure }).catch(() => {})
     throw error
   })
-  if (result.lacksProgram) {
-    const failure = { atMs: Date.now(), reason: `${result.path} may lack the program, and so does not count` }
+  if (result.lacksProgram || result.lacksFiles) {
+    const lack = result.lacksProgram ? 'may lack the program' : `lacks ${result.lacksFiles}`
+    const failure = { atMs: Date.now(), reason: `${result.path} ${lack}, and so does not count` }
     await save({ ...readRecord(dir), failure }).catch(() => {})
     return result
   }

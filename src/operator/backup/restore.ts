@@ -53,6 +53,7 @@ import { FrameQueue, LedgerFrames, type LedgerProgress, ledgerFrameBytes } from 
 import { APPROVALS_META, GUESTS_META, isSavedMeta, OBSERVERS_MAX, OF_VALIDATOR } from './metas.ts'
 import { type ProgramCheck, requireProgram } from './needed-programs.ts'
 import { restorePrivateFiles } from './private-files.ts'
+import { settleCertificate } from './saved-certificate.ts'
 import { requireRefetchable, skipLedgers } from './skip-ledgers.ts'
 import type { Manifest } from './write-backup.ts'
 
@@ -133,7 +134,7 @@ export async function restoreBackup(
     return await inDraftFolder(draft, async () => {
       await mkdir(contractPaths(draft).cfg)
       await ensureContractDirs(draft)
-      const report = await new Restore(archive, frames, draft, options).run()
+      const report = await new Restore(archive, frames, draft, options).run(place)
       await archive.checkRest()
       options.signal?.throwIfAborted()
       await (isInside ? moveUp(draft, place) : putInPlace(draft, place))
@@ -262,10 +263,11 @@ class Restore {
     this.#options = options
   }
 
-  async run(): Promise<Omit<RestoreReport, 'dir'>> {
+  /** @param place where the directory will be */
+  async run(place: string): Promise<Omit<RestoreReport, 'dir'>> {
     const manifest = await this.#readManifest()
     await this.#restoreFiles(manifest)
-    const { publicKey, isNewKey, notes } = await this.#restoreConfig(manifest)
+    const { publicKey, isNewKey, notes } = await this.#restoreConfig(manifest, place)
     return await withLedgerStore(this.#dir, async (store) => {
       const { first, tip, agreeing, warnings, skippedFrom } = await this.#restoreLedgers(store, manifest)
       await this.#restoreState(manifest)
@@ -313,7 +315,7 @@ class Restore {
       // Only the running node could tell that an argument names a file of the program.
       if (program.isWhole && manifest.lacksProgram) program.notes.push(LACKS_PROGRAM)
       notes.push(...warnings, ...program.notes)
-      const place = { seq, timeMs, hasOpenInputs: hasWork(agreeing), stateRoot, first, tip }
+      const position = { seq, timeMs, hasOpenInputs: hasWork(agreeing), stateRoot, first, tip }
       const role = {
         isValidator: unl.includes(publicKey),
         validators: unl.length,
@@ -321,7 +323,7 @@ class Restore {
         ...(manifest.observers.length > 0 && { hasObservers: true as const })
       }
       const fullNetworkId = (await fullNetworkIdOf(store)) ?? networkId
-      return { publicKey, ...role, networkId, fullNetworkId, ...place, approvals, holds, notes }
+      return { publicKey, ...role, networkId, fullNetworkId, ...position, approvals, holds, notes }
     })
   }
 
@@ -372,12 +374,13 @@ class Restore {
   }
 
   /** The backup's hp.cfg must load. A backup without keys gets the environment's key, or else a new one. */
-  async #restoreConfig({ keys, privateFiles }: Manifest) {
+  async #restoreConfig({ keys, privateFiles }: Manifest, place: string) {
     const isNewKey = await settleRestoredKey(this.#dir, keys)
     const config = await loadConfig(this.#dir, { checkFiles: false })
     const notes = keys && !privateFiles ? [NO_PRIVATE_FILES] : []
     // With a new key, the command's advice says so.
     if (!keys && !isNewKey) notes.push(KEYLESS)
+    notes.push(...(await settleCertificate(this.#dir, place)))
     await loadConfig(this.#dir).catch((error: Error) => {
       notes.push(error.message.replaceAll(this.#dir, '<dir>'))
     })

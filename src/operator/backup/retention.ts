@@ -17,7 +17,10 @@ import type { BackupResult } from '../admin-api/operations.ts'
 import { formatLabel, parseHashes, parseLabel, parsePair } from './label.ts'
 import { readMark } from './names.ts'
 
-export type Contents = Pick<BackupResult, 'ledgers' | 'awaitedBefore' | 'lacksProgram' | 'originalProgram' | 'secrets'>
+export type Contents = Pick<
+  BackupResult,
+  'ledgers' | 'awaitedBefore' | 'lacksProgram' | 'lacksFiles' | 'originalProgram' | 'secrets'
+>
 
 /** The backup to which others give way. */
 export interface Successor extends Contents {
@@ -66,7 +69,10 @@ export async function findSpared(
   outdated: string[],
   place: Place
 ): Promise<Map<string, string>> {
-  if (made.lacksProgram) return new Map(outdated.map((name) => [name, 'the new backup lacks the program']))
+  if (made.lacksProgram || made.lacksFiles) {
+    const reason = `the new backup lacks ${made.lacksProgram ? 'the program' : 'files of the node'}`
+    return new Map(outdated.map((name) => [name, reason]))
+  }
   const spared = new Map<string, string>()
   if (outdated.length === 0) return spared
   const spare = (name: string | undefined, reason: string) => {

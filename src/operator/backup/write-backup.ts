@@ -34,6 +34,7 @@ import { outlineOriginal } from './original-outline.ts'
 import { checkBackupFolder } from './place.ts'
 import { PrivateFiles } from './private-files.ts'
 import type { Contents } from './retention.ts'
+import { saveCertificate } from './saved-certificate.ts'
 import { readSavedSettings } from './saved-settings.ts'
 import { hashRecipients, hashSecrets } from './secrets.ts'
 import { writeState } from './state-entries.ts'
@@ -187,6 +188,7 @@ async function writePinned(
   // They are listed before the file exists, which may come to lie among them.
   const privateFiles = await PrivateFiles.list(config, options.signal)
   if (running?.integrations) privateFiles.replace(INTEGRATIONS, Buffer.from(running.integrations))
+  if (keys) await saveCertificate(config, privateFiles)
   const { recipients = [] } = options
   const { secretKey } = (running?.config ?? config).keys
   const own = keys ? await hashSecrets(dir, privateFiles, secretKey) : { has: [], sum: [] }
@@ -200,7 +202,7 @@ async function writePinned(
     const notes = [...settings.notes]
     // A backup without keys is for outsiders, who must not learn where the nodes are.
     const peers = await (keys ? savePeers?.() : undefined)?.catch((error: unknown) => {
-      notes.push(`it lacks the peers' addresses and the bans, which cannot be read: ${messageOf(error)}`)
+      privateFiles.lack("the peers' addresses and the bans", `they cannot be read: ${messageOf(error)}`)
       return undefined
     })
     const manifest: Manifest = {
@@ -239,7 +241,9 @@ async function writePinned(
     // longer.
     pinned.release()
     notes.push(...(keys ? await privateFiles.write(archive) : privateFiles.describeAbsence()))
-    notes.unshift(...(await findFilesOutside(config, privateFiles)))
+    const lackedFiles = keys ? privateFiles.describeLacking() : []
+    if (lackedFiles.length > 0) contents.lacksFiles = lackedFiles.join('; ')
+    notes.unshift(...(await findProgramOutside(config, privateFiles)))
     notes.push(...earlier.notes)
     for (const range of earlier.ranges) {
       await archive.write(BACKUP_FRAMES.earlier, new Uint8Array())
@@ -289,21 +293,15 @@ async function findEarlier(ledgers: SharedLedgers, signal: AbortSignal | undefin
   return { ranges, notes }
 }
 
-/** Names the files that hp.cfg refers to, and that the backup lacks. */
-async function findFilesOutside(config: NodeConfig, saved: PrivateFiles): Promise<string[]> {
-  const { tls } = config.users
-  const notes: string[] = []
-  if (tls !== null && !((await saved.holds(tls.certPath)) && (await saved.holds(tls.keyPath))))
-    notes.push(`certificate and key for users, ${tls.certPath} and ${tls.keyPath}, are not in it`)
+/** Names an executable that must be installed on the new machine. */
+async function findProgramOutside(config: NodeConfig, saved: PrivateFiles): Promise<string[]> {
   const { bin, state } = contractPaths(config.dir)
   const { binary } = config.contract
   const isSaved = [bin, state].some((place) => binary.startsWith(`${place}/`)) || (await saved.holds(binary))
-  if (config.consensus.interface !== 'hotpocket' && !isSaved) {
-    // A bare name may be a program in PATH.
-    const written = String(config.settings?.binary)
-    notes.push(`the contract's executable, ${written.includes('/') ? binary : written}, is not in it`)
-  }
-  return notes
+  if (config.consensus.interface === 'hotpocket' || isSaved) return []
+  // A bare name may be a program in PATH.
+  const written = String(config.settings?.binary)
+  return [`the contract's executable, ${written.includes('/') ? binary : written}, is not in it`]
 }
 
 /** Writes the original program as bin/, and the deployed programs. The restored node installs the program in force. */

@@ -58,6 +58,7 @@ import { encodeLinkRecord, type LedgerLink, verifyChain, verifyKept } from '../.
 import { RESTORED_META } from '../../../../src/storage/ledger/restored.ts'
 import { LedgerStore } from '../../../../src/storage/ledger/store.ts'
 import { StateStore } from '../../../../src/storage/state/store.ts'
+import { createSelfSigned } from '../../../../src/users/hotpocket/self-signed.ts'
 import { IntegrationStore } from '../../../../src/users/integrations/store.ts'
 import { callJson } from '../../../helpers/call-cli.ts'
 import { needs } from '../../../helpers/needs.ts'
@@ -980,5 +981,57 @@ it("counts no backup without the key or the program, and none of the console's",
   expect(readBackupStatus(node.dir)).toMatchObject({
     last: { path: fileOf('whole') },
     failure: { reason: expect.stringContaining('lacking may lack the program') }
+  })
+})
+
+async function editSettings(keys: object): Promise<void> {
+  await writeConfig(node.dir, { ...parseConfigText((await readConfigText(node.dir)).text), ...keys })
+}
+
+it('brings a node back on a machine that lacks its TLS files and the volume of a linked key', async () => {
+  const [{ cert, key }, vault] = [createSelfSigned(), fileOf('vault')]
+  const tls = { certPath: join(vault, 'cert.pem'), keyPath: join(vault, 'key.pem') }
+  await mkdir(vault)
+  await writeFile(tls.certPath, cert)
+  await writeFile(tls.keyPath, key)
+  await writeFile(join(vault, 'secret'), 'linked')
+  await symlink(join(vault, 'secret'), join(node.dir, 'cfg/secret'))
+  await editSettings({ pubcert: tls.certPath, pubkeyfile: tls.keyPath })
+  await backUp(node, fileOf('backup'), {})
+  expect(examineBackups(readBackupStatus(node.dir)).state).toBe('ok')
+  // The originals are the ones that get renewed.
+  const beside = await restoreBackup(fileOf('backup'), fileOf('beside'))
+  expect((await loadConfig(beside.dir)).users.tls).toEqual(tls)
+  expect((await readdir(join(beside.dir, 'cfg'))).sort()).toEqual(['hp.cfg', 'network-id', 'secret'])
+
+  await rm(vault, { recursive: true })
+  const elsewhere = await restoreBackup(fileOf('backup'), fileOf('elsewhere'))
+  expect(elsewhere.notes).toEqual([expect.stringContaining('which nothing renews')])
+  await backupDirectory(elsewhere.dir, fileOf('next'))
+  const { dir } = await restoreBackup(fileOf('next'), fileOf('again'))
+  expect(await readFile((await loadConfig(dir)).users.tls?.keyPath ?? '', 'utf8')).toBe(String(key))
+  expect(await readFile(join(dir, 'cfg/secret'), 'utf8')).toBe('linked')
+})
+
+it.each([
+  ['lost.pem', () => editSettings({ pubcert: '../lost.pem', pubkeyfile: '../lost.pem' })],
+  ['cfg/unmounted', () => symlink(fileOf('vault/key'), join(node.dir, 'cfg/unmounted'))],
+  ['signing.key', () => symlink(contractPaths(node.dir).config, join(node.dir, 'signing.key'))],
+  [
+    'own.db',
+    async () => {
+      await editSettings({ contractstatebytes: 2 ** 20 })
+      await writeFile(join(node.dir, 'own.db'), Buffer.alloc(2 ** 20 + 1))
+    }
+  ]
+])('counts no backup that lacks %s, and deletes no older one for it', async (name, prepare) => {
+  const whole = await backUp(node, fileOf('backups'), { keep: 1 })
+  await prepare()
+  await backUp(node, fileOf('backups'), { keep: 1 })
+  expect(existsSync(whole.path)).toBe(true)
+  expect(readBackupStatus(node.dir).last?.path).toBe(whole.path)
+  expect(examineBackups(readBackupStatus(node.dir))).toMatchObject({
+    code: 'backup-failed',
+    found: expect.stringContaining(name)
   })
 })
