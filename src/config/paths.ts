@@ -14,6 +14,8 @@ export function contractPaths(dir: string) {
     integrations: at('cfg', 'integrations.json'),
     /** The network that the directory belongs to. It must outlast a loss of hist/. */
     networkMark: at('cfg', 'network-id'),
+    /** A copy of `environment`, which counts only after a loss of hist/. */
+    environmentCopy: at('cfg', 'environment-copy'),
     hist: at('hist'),
     state: at('state'),
     log: at('log'),

@@ -3,12 +3,15 @@
  *
  * Commands on a node often run without its environment, as under `sudo` or in another container. So the node notes its
  * variables in hist/environment when it starts, and commands read them there. The note never holds the secret key.
+ *
+ * A variable may be all that closes a node, so the note must outlast a loss of hist/, and has a copy in cfg/. The copy
+ * counts only after such a loss, because deleting the note is how an operator drops a variable.
  */
 
 import { readFile, rm } from 'node:fs/promises'
-import { replaceFile } from '../base/util/durable-file.ts'
+import { isReadOnly, replaceFile } from '../base/util/durable-file.ts'
 import { statOrNull } from '../base/util/files.ts'
-import { errorCodeOf } from '../base/util/thrown.ts'
+import { errorCodeOf, isDiskFull } from '../base/util/thrown.ts'
 import { configError, VARIABLE_PREFIX, variableOf } from './errors.ts'
 import { findJsonProblem } from './json.ts'
 import { CONFIG_KEY_NAMES, CONFIG_KEYS, type ConfigKey } from './keys.ts'
@@ -75,11 +78,20 @@ export function parseVariable(key: ConfigKey, text: string): unknown {
   return json.type === 'array' ? text.split(/[\s,]+/).filter((entry) => entry !== '') : text
 }
 
+/** Returns null if there is none. A hist/ that cannot be entered is reported by whatever needs it, with a better remedy. */
+async function findNote(dir: string): Promise<string | null> {
+  const { environment, environmentCopy, networkMark, ledgers } = contractPaths(dir)
+  const isThere = async (path: string) => (await statOrNull(path)) !== null
+  if (await isThere(environment)) return environment
+  if (!(await isThere(environmentCopy))) return null
+  const isHistoryLost = (await isThere(networkMark)) && !(await isThere(`${ledgers}.genesis`))
+  return isHistoryLost ? environmentCopy : null
+}
+
 /** Returns the variables of the node's last start, or those with which its directory was made. @throws ConfigError */
 export async function readNotedVariables(dir: string): Promise<Variables> {
-  const path = contractPaths(dir).environment
-  // A hist/ that cannot be entered is reported by whatever needs it, with a better remedy.
-  if ((await statOrNull(path)) === null) return {}
+  const path = await findNote(dir)
+  if (path === null) return {}
   let why = 'is damaged'
   try {
     const noted: unknown = JSON.parse(await readFile(path, 'utf8'))
@@ -101,10 +113,16 @@ export async function findVariables(dir: string): Promise<Variables> {
 export async function noteVariables(dir: string, variables: Variables = own): Promise<void> {
   const names = keysOf(variables).map(variableOf)
   const next = Object.fromEntries(names.map((name) => [name, name === SECKEY ? WITHHELD : variables[name]]))
-  const before = await readNotedVariables(dir).catch(() => null)
+  const text = names.length === 0 ? null : `${JSON.stringify(next, null, 2)}\n`
+  const { environment, environmentCopy } = contractPaths(dir)
+  await writeNote(environment, text)
+  await writeNote(environmentCopy, text).catch((error: unknown) => {
+    if (!isReadOnly(error) && !isDiskFull(error)) throw error
+  })
+}
+
+async function writeNote(path: string, text: string | null): Promise<void> {
+  if (text === null) return await rm(path, { force: true })
   // An unchanged note is left alone, so that a node can start on a full disk.
-  if (JSON.stringify(before) === JSON.stringify(next)) return
-  const path = contractPaths(dir).environment
-  if (names.length === 0) await rm(path, { force: true })
-  else await replaceFile(path, `${JSON.stringify(next, null, 2)}\n`)
+  if ((await readFile(path, 'utf8').catch(() => null)) !== text) await replaceFile(path, text)
 }

@@ -73,7 +73,7 @@ async function fetchInto(draft: string, config: NodeConfig, mark: string, option
   })
   if (mark !== '' && joined.networkId !== mark)
     throw new NodeError(`${config.dir} belongs to network ${mark}, not to ${joined.networkId}: name a node of its own`)
-  // The note of the node's variables was lost with hist/, and one of them may have been all that closed the node.
+  // A variable may have been all that closed the node, and an older release has left no copy of their note in cfg/.
   if (joined.isClosed && !config.network.restrict)
     throw new NodeError(
       `the other node is closed, or did not say, and ${config.dir} would admit everybody: set "restrict": true in its hp.cfg, and repeat this command with all HP_P2P_CFG_ variables that the node had`

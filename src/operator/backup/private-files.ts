@@ -40,8 +40,8 @@ import { PRIVATE_ENTRIES_MAX } from './record.ts'
 const NOT_PRIVATE = ['bin', 'state', 'hist', 'log', 'cfg/hp.cfg', 'cfg/hp.cfg.moving', MIRROR_FOLDER, 'lost+found']
 /** A node writes this file before each execution of a `hotpocket` contract. */
 const PATCH = 'patch.cfg'
-/** A restore writes this file itself. It is not in `NOT_PRIVATE`, because backups of release 0.12 may hold it. */
-const NETWORK_MARK = 'cfg/network-id'
+/** A restore writes these files itself. They are not in `NOT_PRIVATE`, because backups of older releases may hold them. */
+const REWRITTEN = ['cfg/network-id', 'cfg/environment-copy']
 /** From these sizes on, of one file or of all, the operator is told why the backup is large. */
 const LARGE_BYTES = { file: 256 * 1024, all: 16 * 1024 * 1024 }
 /** Each look into a compressed file starts a program, so the search ends after so many that hold something else. */
@@ -103,7 +103,7 @@ export class PrivateFiles {
 
   static async list(config: NodeConfig, signal?: AbortSignal): Promise<PrivateFiles> {
     const found = new PrivateFiles(await realpath(config.dir), signal)
-    const ignored = [...NOT_PRIVATE, NETWORK_MARK, ...(config.consensus.interface === 'hotpocket' ? [PATCH] : [])]
+    const ignored = [...NOT_PRIVATE, ...REWRITTEN, ...(config.consensus.interface === 'hotpocket' ? [PATCH] : [])]
     const folders = ['cfg', '.']
     for (const folder of folders) await found.#attempt(folder, () => found.#listFolder(folder, ignored, folders))
     await found.#omitPackedArchives()

@@ -9,8 +9,10 @@ import {
   CONFIG_KEYS,
   contractPaths,
   createContractDir,
+  findVariables,
   keyFieldsOf,
   loadConfig,
+  markNetwork,
   noteVariables,
   readRecoveries,
   refuseDroppedVariables,
@@ -119,6 +121,23 @@ describe('settings from the environment', () => {
     }
     await expect(restart({ ip: '127.0.0.1', history: '30d' })).rejects.toThrow(/lacks \w+IP=127.0.0.1 \w+HISTORY=30d,/)
     await restart({ ip: '::', restrict: 'true', history: 'full', loglevel: 'debug', sandbox: 'off' })
+  })
+
+  it('remembers them after a loss of hist/, but not after the operator has deleted their note', async () => {
+    const { hist, ledgers, environment } = contractPaths(dir)
+    give({ ip: '127.0.0.1' })
+    await createContractDir(dir)
+    await markNetwork(dir, 'ab'.repeat(32))
+    give({})
+    await rm(hist, { recursive: true })
+    expect((await load()).network.host).toBe('127.0.0.1')
+    // These are the steps of `join`.
+    await mkdir(hist)
+    await noteVariables(dir, await findVariables(dir))
+    await writeFile(`${ledgers}.genesis`, '')
+    await expect(refuseDroppedVariables(dir)).rejects.toThrow('lacks HP_P2P_CFG_IP=127.0.0.1')
+    await rm(environment)
+    await refuseDroppedVariables(dir)
   })
 })
 
