@@ -52,6 +52,8 @@ export function contractPaths(dir: string) {
     failedBackup: at('hist', 'failed-backup'),
     /** The variables with which the node last started, for commands that run without them. */
     environment: at('hist', 'environment'),
+    /** Exists while a node that was restored as an open one cannot tell whether its network still is. */
+    restoredOpen: at('hist', 'restored-open'),
     /** The host's name when the directory was made. It is the default of `name`. */
     defaultName: at('hist', 'name'),
     /** The last execution in format 1. The first start moves it into the ledger store. */

@@ -71,6 +71,8 @@ export interface GuestsOptions {
   chain: Pick<AgreedChain, 'isValidator'>
   /** This node has `restrict`. An open node only hands out its own list. */
   isClosed: boolean
+  /** Is called when a peer asks for this node's list, as closed nodes do. */
+  onAsked?: () => void
   signal: AbortSignal
   log: Logger
 }
@@ -112,6 +114,7 @@ export class Guests implements LedgerListener {
     })
     await network.handle(JOIN_SERVICES.guests, 1, LIMITS, async (_, from) => {
       this.#askers.set(from, performance.now())
+      this.#options.onAsked?.()
       // The peers know better than a backup which of the held guests are still welcome, and one may be their relay.
       return encodeGuestList({ ...this.lists.own, ...(held.hosted.length > 0 && { since: ONLY_ADDS }), isClosed })
     })

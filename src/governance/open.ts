@@ -13,6 +13,7 @@ import { GuestLists } from './join/guest-lists.ts'
 import { HeldGuests } from './join/held-guests.ts'
 import { serveJoining } from './join/join-services.ts'
 import { JoinedId } from './join/named-validators.ts'
+import { RestoredOpen } from './join/restored-open.ts'
 import { requestsPerLedger } from './programs/budget.ts'
 import { WireUpgrade } from './wire-upgrade.ts'
 
@@ -24,14 +25,18 @@ export interface Governance extends Membership {
   readonly invitations: Invitations
 }
 
-export async function openMembership({ config, publicKey, ledgers, chain, signal, log }: Stores) {
+export async function openMembership({ config, publicKey, ledgers, chain, lifecycle, signal, log }: Stores) {
+  const isClosed = config.network.restrict
+  const restoredOpen = await RestoredOpen.open(config.dir, isClosed)
   const joinedId = await JoinedId.open(ledgers, log)
   const approvals = await Approvals.load(ledgers, chain.agreed, log)
   const wire = new WireUpgrade(chain, publicKey, log)
   const lists = await GuestLists.open({ self: publicKey, ledgers, chain }, approvals.additions)
   const heldGuests = await HeldGuests.open({ ledgers, chain, observers: config.network.observers })
-  const guests = new Guests({ lists, held: heldGuests, chain, isClosed: config.network.restrict, signal, log })
-  return { joinedId, approvals, wire, guests, heldGuests }
+  const onAsked = () => lifecycle.watch(restoredOpen.check())
+  const guests = new Guests({ lists, held: heldGuests, chain, isClosed, onAsked, signal, log })
+  restoredOpen.closedValidators = () => guests.closedValidators
+  return { joinedId, approvals, wire, guests, heldGuests, restoredOpen }
 }
 
 export async function openGovernance(
@@ -39,7 +44,7 @@ export async function openGovernance(
   membership: Membership
 ): Promise<Governance & GovernanceLayer> {
   const { config, ledgers, chain, network, log } = context
-  const { joinedId, approvals, wire, guests, heldGuests } = membership
+  const { joinedId, approvals, wire, guests, heldGuests, restoredOpen } = membership
   wire.connect(network)
   const deploy = { ...forPart(context, 'deploy'), approvals }
   const programs = await openPrograms(deploy)
@@ -49,7 +54,7 @@ export async function openGovernance(
   approvals.addSources(invitations, wire)
   await serveJoining(network, config, ledgers, log)
 
-  chain.follow('verify', joinedId)
+  chain.follow('verify', joinedId, restoredOpen)
   chain.follow('adopt', wire, trials)
   chain.follow('persist', approvals, invitations, guests)
   return {

@@ -107,6 +107,8 @@ describe('an operator', { timeout: 240_000 }, () => {
       /^(bin\/|hist\/programs\/(original\/|deployed$))/,
       // These would be wrong after a restore, because they describe later votes, answers and backups.
       /^hist\/(journal[^/]*|delivered|last-backup)$/,
+      // Only a restore makes this.
+      /^hist\/restored-open$/,
       // The node can do without these, or makes them again.
       /^(log\/|hist\/(peers\/|checkpoints\/|node\.pid$|format$|environment$))/
     ]

@@ -303,6 +303,7 @@ class Restore {
       const holds = { guests: own, integrations: await holdIntegrations(this.#dir, notes) }
       const paths = contractPaths(this.#dir)
       await restorePeers(paths.hist, manifest.peers ?? {})
+      if (!config.network.restrict) await replaceFile(paths.restoredOpen, '')
       if (!isNewKey && manifest.defaultName) await replaceFile(paths.defaultName, manifest.defaultName, { mode: 0o644 })
       if (skippedFrom) await requireRefetchable(store, history)
       await writeStored(store, RESTORED_META, manifest.observers)

@@ -9,6 +9,7 @@ import { adminRequest } from '../../../src/operator/admin-api/index.ts'
 import { callCli, callJson } from '../../helpers/call-cli.ts'
 import { Cluster, makeTempDir } from '../../helpers/cluster.ts'
 import { NEEDS_PYTHON } from '../../helpers/needs.ts'
+import { editConfig } from '../../helpers/node-dir.ts'
 import type { NodeProcess } from '../../helpers/node-process.ts'
 import { findPython } from '../../helpers/python.ts'
 import { warningsOf } from '../../helpers/warnings.ts'
@@ -162,6 +163,25 @@ it('gives a validator that joins, is restored and recovers alone only the advice
   await survivor.start()
   const found = await survivor.waitFor('a ledger', ({ sync }) => sync === 'synced')
   expect(warningsOf(found).join()).not.toMatch(/only validator|hist\//)
+})
+
+it('does not bring a node back open into a network that was closed after its backup', async () => {
+  const cluster = await Cluster.start({ nodes: 2, contract: 'counter' })
+  const node = cluster.node(1)
+  await backUp(node)
+  await cluster.stopAll()
+  for (const { dir } of cluster.nodes) await editConfig(dir, { restrict: true })
+  await restore(node)
+  await cluster.launchAll()
+  await cluster.waitUntil('its stop', () => !node.isRunning)
+  expect(node.tail()).toContain('a backup that admits everybody')
+  // A supervisor starts it again, perhaps while no closed validator is in reach.
+  await cluster.node(0).stop()
+  await node.start()
+  expect(await node.exited).toBe('exit code 1')
+  await editConfig(node.dir, { restrict: true })
+  await cluster.startAll()
+  expect(await (await cluster.connect(1)).ask('add 1\n')).toBe('1\n')
 })
 
 const PYTHON_PAGE = `
