@@ -19,7 +19,7 @@ import { JOIN_SERVICES } from '../network/fetch/service-names.ts'
 import type { Network } from '../network/index.ts'
 import { Introductions } from './introductions.ts'
 import type { Invitations } from './invitations.ts'
-import { GUESTS_MAX, type GuestList, type GuestLists } from './join/guest-lists.ts'
+import { GUESTS_MAX, type GuestList, type GuestLists, ONLY_ADDS } from './join/guest-lists.ts'
 import type { HeldGuests } from './join/held-guests.ts'
 
 const ANSWER_BYTES = 64 * GUESTS_MAX
@@ -29,8 +29,8 @@ const TICK_MS = 1000
 const REFRESH_MS = 60_000
 /** A new guest dials the other nodes immediately, so its host waits up to this long for them to fetch the list. */
 const SPREAD_MS = 2000
-/** A `since` that is beyond every node's last ledger, so that the list only adds keys, and is asked for again. */
-const ONLY_ADDS = Number.MAX_SAFE_INTEGER
+/** A list that only adds keys takes one away by naming it with this `untilMs`. */
+const EXPIRED_MS = 1
 const NOTHING = new Uint8Array(0)
 
 type Answer = GuestList & { isClosed: boolean }
@@ -67,7 +67,7 @@ export async function askForGuests(
 
 export interface GuestsOptions {
   lists: GuestLists
-  held: Pick<HeldGuests, 'hosted' | 'releaseOthers'>
+  held: Pick<HeldGuests, 'hosted' | 'dropped' | 'noteDropped' | 'releaseOthers'>
   chain: Pick<AgreedChain, 'isValidator'>
   /** This node has `restrict`. An open node only hands out its own list. */
   isClosed: boolean
@@ -89,6 +89,8 @@ export class Guests implements LedgerListener {
   readonly #asking = new Map<PublicKey, Mutex>()
   readonly #openPeers = new Set<PublicKey>()
   #admitted: Set<PublicKey>
+  /** The keys that the peers may have got from this node's list. */
+  #listed: PublicKey[] = []
   /** Visitors are announced by the timer. One that keeps changing its key would otherwise make this node flood its peers. */
   #isAnnouncementDue = false
   #peers: { network: GuestNetwork; invitations: Invitations; introductions: Introductions } | null = null
@@ -101,13 +103,14 @@ export class Guests implements LedgerListener {
 
   /** Attaches the network. It is built after this object, because it asks this object which peers to accept. */
   async connect(network: GuestNetwork, invitations: Invitations): Promise<void> {
-    const { chain, held, isClosed, signal } = this.#options
+    const { chain, isClosed, signal } = this.#options
     const { networkId } = invitations
     const enter = (claim: Uint8Array, node: PublicKey) => this.enter(claim, node, true)
     const introductions = new Introductions({ network, chain, networkId, invitations, enter, signal })
     this.#peers = { network, invitations, introductions }
     this.lists.invited = () => [...invitations.holders(), ...invitations.introduced()]
     invitations.host = this
+    this.#listed = this.lists.own.guests.map(({ key }) => key)
     this.#admitted = this.lists.admitted()
     network.on('peer:disconnect', ({ publicKey }) => {
       for (const known of [this.#askers, this.#dueMs, this.#openPeers]) known.delete(publicKey)
@@ -115,8 +118,7 @@ export class Guests implements LedgerListener {
     await network.handle(JOIN_SERVICES.guests, 1, LIMITS, async (_, from) => {
       this.#askers.set(from, performance.now())
       this.#options.onAsked?.()
-      // The peers know better than a backup which of the held guests are still welcome, and one may be their relay.
-      return encodeGuestList({ ...this.lists.own, ...(held.hosted.length > 0 && { since: ONLY_ADDS }), isClosed })
+      return encodeGuestList({ ...(await this.#describeOwn()), isClosed })
     })
     await introductions.serve()
     if (!isClosed) return
@@ -135,6 +137,24 @@ export class Guests implements LedgerListener {
       this.#askDue(network)
     }, TICK_MS)
     signal.addEventListener('abort', () => clearInterval(timer))
+  }
+
+  /** The peers know better than a backup which of the held guests are still welcome, and one may be their relay. */
+  async #describeOwn(): Promise<GuestList> {
+    const { held, chain } = this.#options
+    await this.#noteDropped()
+    const { own } = this.lists
+    if (held.hosted.length === 0) return own
+    const expired = held.dropped
+      .filter((key) => !chain.isValidator(key) && !own.guests.some((guest) => guest.key === key))
+      .map((key) => ({ key, untilMs: EXPIRED_MS }))
+    return { ...own, guests: [...own.guests, ...expired].slice(0, GUESTS_MAX), since: ONLY_ADDS }
+  }
+
+  async #noteDropped(): Promise<void> {
+    const before = this.#listed
+    this.#listed = this.lists.own.guests.map(({ key }) => key)
+    await this.#options.held.noteDropped(before.filter((key) => !this.#listed.includes(key)))
   }
 
   /** The connected peers that admit strangers. Only a closed node knows them. */
@@ -205,6 +225,7 @@ export class Guests implements LedgerListener {
     const { signal, log } = this.#options
     this.#isAnnouncementDue = false
     this.review()
+    await this.#noteDropped()
     const told = [...this.#askers.keys()].map((peer) =>
       this.#peers?.network
         .request(peer, JOIN_SERVICES.guestsChanged, NOTHING, { signal, maxResponseBytes: 1024 })

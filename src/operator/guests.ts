@@ -62,7 +62,9 @@ export async function expelGuest(node: NodeView, publicKey: PublicKey): Promise<
   // For a node that is no validator, the opposite approval only withdraws.
   if (!agreed.unl.includes(publicKey)) await node.approvals.add({ kind: 'remove-validator', key: publicKey }, agreed)
   const wasCandidate = await node.guests.setCandidates([publicKey], false)
+  const isHolding = node.heldGuests.hosted.length > 0
   const wasHeld = await node.heldGuests.expel(publicKey)
+  if (isHolding) await node.guests.announce()
   const wasGuest = (await node.guests.setObserver(publicKey, false)) || wasCandidate || wasHeld || revoked > 0
   if (wasGuest) node.log.info({ peer: publicKey }, `the operator has expelled node ${publicKey}`)
   const way = checkShutOut(node, publicKey)
@@ -73,12 +75,10 @@ export async function expelGuest(node: NodeView, publicKey: PublicKey): Promise<
 }
 
 /** Returns why the node can still connect, or null if it cannot. */
-function checkShutOut({ config, chain, guests, heldGuests }: NodeView, key: PublicKey): string | null {
+function checkShutOut({ config, chain, guests }: NodeView, key: PublicKey): string | null {
   if (chain.isValidator(key)) return 'it is a validator: `hp-p2p unl remove` it'
   if (!config.network.restrict) return `this node admits everybody: ${CLOSING_ADVICE}`
   if (config.network.observers.includes(key)) return 'hp.cfg lists it in "observers": take it out, and restart the node'
-  if (heldGuests.hosted.length > 0)
-    return 'other nodes may admit it until you have confirmed or expelled each held guest: `hp-p2p peers guests` lists them'
   const hosts = guests.lists.list().flatMap((guest) => (guest.key === key ? guest.host : []))
   return hosts.length === 0 ? null : `it is the guest of validator ${hosts.join(', ')}, whose operator must expel it`
 }

@@ -19,6 +19,9 @@ export const OBSERVERS_MAX = 128
 /** A list also has the holders of open invitations. */
 export const GUESTS_MAX = OBSERVERS_MAX + 256
 
+/** A `since` that is beyond every node's last ledger, so that the list only adds keys, and is asked for again. */
+export const ONLY_ADDS = Number.MAX_SAFE_INTEGER
+
 /** `untilMs` is 0 for a guest who stays. */
 const GUEST = v.object({ key: v.string(), untilMs: v.number() })
 export type Guest = v.InferOutput<typeof GUEST>
@@ -199,7 +202,10 @@ export class GuestLists implements LedgerListener {
     // A guest that is missing may have become a validator in a ledger that this node lacks.
     const isAhead = since > ledgers.tipLink().header.seq
     const named = new Set(guests.map(({ key }) => key))
-    const kept = isAhead ? (this.#lists.get(host) ?? []).filter(({ key }) => !named.has(key)) : []
+    // A restored host holds no invitations, because they are void.
+    const endsInvitations = since === ONLY_ADDS && seq <= ledgers.tipLink().header.seq
+    const isKept = ({ key, untilMs }: Guest) => !named.has(key) && (untilMs === 0 || !endsInvitations)
+    const kept = isAhead ? (this.#lists.get(host) ?? []).filter(isKept) : []
     await this.#store(host, [...guests, ...kept].slice(0, GUESTS_MAX))
     if (!isAhead) this.#complete.add(host)
     return !isAhead

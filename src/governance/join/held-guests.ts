@@ -3,12 +3,16 @@
  * ledger records that. But one may have the newest backup, or be the relay without which the validators cannot meet.
  *
  * So a held node may connect, give and relay, and gets no ledger, state, program or gossip. While this node holds guests
- * of its own, its list takes none away from its peers. The operator ends those holds, and the other validators' lists
- * end the rest.
+ * of its own, its list takes from its peers only the keys that it has dropped since. The operator ends those holds, and
+ * the other validators' lists end the rest.
  */
 import type { PublicKey } from '../../base/model/index.ts'
 import type { AgreedChain } from '../../engine/api/engine.ts'
 import { type Held, type MetaStore, readHeld, writeHeld } from '../../storage/ledger/index.ts'
+import { OBSERVERS_MAX } from './guest-lists.ts'
+
+/** As many as a validator may host, so that the operator can expel all. */
+const DROPPED_MAX = OBSERVERS_MAX
 
 export interface HeldGuestsOptions {
   ledgers: MetaStore & { tipLink(): { header: { timeMs: number } } }
@@ -42,6 +46,22 @@ export class HeldGuests {
     return this.#held.own.filter((key) => this.#isStillGuest(key))
   }
 
+  /** The held nodes that wait for the list of another validator. */
+  get others(): PublicKey[] {
+    return this.#held.others.filter((key) => this.has(key))
+  }
+
+  /** The keys that the peers must drop, although this node's list only adds. */
+  get dropped(): PublicKey[] {
+    return this.#held.dropped ?? []
+  }
+
+  async noteDropped(keys: PublicKey[]): Promise<void> {
+    if (keys.length === 0 || this.hosted.length === 0) return
+    this.#held.dropped = [...new Set([...keys, ...this.dropped])].slice(0, DROPPED_MAX)
+    await writeHeld(this.#options.ledgers, this.#held)
+  }
+
   has(key: PublicKey): boolean {
     const { own, listed, others } = this.#held
     // A key that is not in `listed` has come into hp.cfg after the restore, which confirms it.
@@ -60,8 +80,10 @@ export class HeldGuests {
   }
 
   /** A node that hp.cfg lists stays held, or it would have access again. Returns false if nothing changes. */
-  expel(key: PublicKey): Promise<boolean> {
-    return this.#remove(key, ['own', 'others'])
+  async expel(key: PublicKey): Promise<boolean> {
+    // Even a key that is not held may have become this node's guest after the backup.
+    await this.noteDropped([key])
+    return await this.#remove(key, ['own', 'others'])
   }
 
   /** Call it when each other validator has sent its whole list. Until a new ledger closes, a held node may have a newer backup. */

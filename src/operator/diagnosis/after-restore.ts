@@ -29,11 +29,16 @@ export function examineChain({ engine, ledgers, network }: View): DoctorCheck[] 
   return [raise('peer-forked', `peers are on another chain: ${listSome(foreign)}`, 'run `hp-p2p doctor` on them')]
 }
 
-export function examineHolds({ config, heldGuests, integrations }: NodeView): DoctorCheck[] {
+export function examineHolds({ config, guests, heldGuests, integrations }: NodeView): DoctorCheck[] {
   const names = integrations.list().flatMap(({ name, isHeld }) => (isHeld ? [name] : []))
-  return describeHolds(config.dir, { guests: heldGuests.own, integrations: names }).map(({ subject, cause, remedy }) =>
-    raise('restore-holds', cause, remedy, { subject })
+  const own = describeHolds(config.dir, { guests: heldGuests.own, integrations: names }).map(
+    ({ subject, cause, remedy }) => raise('restore-holds', cause, remedy, { subject })
   )
+  const others = config.network.restrict ? heldGuests.others.filter((key) => !guests.has(key)) : []
+  if (others.length === 0) return own
+  const found = `these nodes get no data here, because they may have been expelled since the backup: ${listSome(others)}`
+  const advice = 'each is served again once its host runs, and has confirmed it with `hp-p2p peers admit`'
+  return [...own, raise('restore-holds', found, advice, { subject: 'guests of other validators', state: 'note' })]
 }
 
 /** True while later ledgers may still come from another node. Forgetting votes would abandon them. */

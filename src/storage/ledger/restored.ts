@@ -14,6 +14,8 @@ const HELD = v.object({
   listed: v.array(v.string()),
   /** The guests of the other validators. */
   others: v.array(v.string()),
+  /** The keys that this node has stopped admitting while it holds guests, the newest first. */
+  dropped: v.optional(v.array(v.string())),
   /** The time of the restore. */
   sinceMs: v.number(),
   /** The last ledger at that time. */
@@ -32,6 +34,7 @@ export function writeHeld(store: MetaStore, held: Held): Promise<void> {
   const listed = held.listed.slice(0, HELD_MAX)
   const own = [...new Set(held.own)].slice(0, HELD_MAX - listed.length)
   const others = [...new Set(held.others)].filter((key) => !own.includes(key) && !listed.includes(key))
-  const room = HELD_MAX - listed.length - own.length
-  return writeStored(store, HELD_META, { ...held, own, listed, others: others.slice(0, room) })
+  const dropped = held.dropped?.slice(0, HELD_MAX - listed.length - own.length) ?? []
+  const room = HELD_MAX - listed.length - own.length - dropped.length
+  return writeStored(store, HELD_META, { ...held, own, listed, dropped, others: others.slice(0, room) })
 }

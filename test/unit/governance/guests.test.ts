@@ -8,6 +8,7 @@ import { type ClaimStage, createClaim, encodeClaim, encodeIntroduction } from '.
 import { GuestLists, OBSERVERS_MAX, saveInviter } from '../../../src/governance/join/guest-lists.ts'
 import { HeldGuests } from '../../../src/governance/join/held-guests.ts'
 import type { Network } from '../../../src/network/index.ts'
+import { examineHolds } from '../../../src/operator/diagnosis/after-restore.ts'
 import { examineExposure } from '../../../src/operator/diagnosis/risks.ts'
 import { admitGuest, expelGuest, viewGuests } from '../../../src/operator/guests.ts'
 import type { NodeView } from '../../../src/operator/node-view.ts'
@@ -89,9 +90,10 @@ class Node {
   /** What the operator's commands see of this node. */
   get view(): NodeView {
     const { approvals, guests, invitations, chain, key } = this
-    const config = { network: { restrict: this.#isClosed, observers: this.observers }, contract: {} }
+    const config = { dir: 'node', network: { restrict: this.#isClosed, observers: this.observers }, contract: {} }
     const parts = {
       heldGuests: this.held,
+      integrations: { list: () => [] },
       engine: { status: { isValidator: chain.isValidator(key) } },
       network: { connected: () => [] },
       programs: { settingsOr: () => [] },
@@ -433,7 +435,7 @@ describe('a relay of the inviter', () => {
 })
 
 describe('a restored validator', () => {
-  it('takes no guest from its peers and gives none back, until its operator has settled all', async () => {
+  it('takes no guest from its peers and gives none back, until its operator has decided', async () => {
     const { host, other, admitting } = await createPair('observer')
     const [relay, expelled] = [ann, bob]
     await host.guests.setObserver(relay, true)
@@ -445,10 +447,33 @@ describe('a restored validator', () => {
     await host.changeValidators(host.chain.agreed.unl)
     await other.changeValidators(other.chain.agreed.unl)
     expect(host.held.has(relay)).toBe(true)
-    await expect(expelGuest(host.view, relay)).rejects.toThrow(/other nodes may admit it until/)
-    await expelGuest(host.view, expelled)
-    await pass()
+    await expelGuest(host.view, relay)
     expect([host.held.has(relay), other.guests.has(relay)]).toEqual([false, false])
+  })
+
+  it('takes from its peers what it revokes while it holds guests, also from one that was away', async () => {
+    const { host, other, take, admitting } = await createPair('validator')
+    await host.restore({ own: [newKey()] })
+    await host.invitations.approve({ ...request, admits: 'validator' })
+    await take(ann)
+    await host.guests.setCandidates([bob], true)
+    expect([other.guests.has(ann), other.guests.has(bob)]).toEqual([true, true])
+    await host.invitations.revoke()
+    expect(admitting(ann)).toEqual([false, false])
+    other.stop()
+    await host.guests.setCandidates([bob], false)
+    for (const node of [host, other]) await node.start()
+    await pass()
+    expect(admitting(bob)).toEqual([false, false])
+    await host.guests.setObserver(bob, true)
+    expect(admitting(bob)).toEqual([true, true])
+  })
+
+  it('ends at its peers the invitations from before the restore', async () => {
+    const { host, take, admitting } = await createPair('validator')
+    await take(ann)
+    await host.restore({ own: [bob] })
+    expect(admitting(ann)).toEqual([false, false])
   })
 
   it("holds another's guest until that host has sent its whole list", async () => {
@@ -456,9 +481,10 @@ describe('a restored validator', () => {
     await host.restore({ own: [ann] })
     await other.restore({ others: [ann] })
     expect(other.held.has(ann)).toBe(true)
+    expect(examineHolds(other.view)).toMatchObject([{ code: 'restore-holds', found: expect.stringContaining(ann) }])
     await expelGuest(host.view, ann)
     await pass()
-    expect(other.held.has(ann)).toBe(false)
+    expect([other.held.has(ann), examineHolds(other.view)]).toEqual([false, []])
   })
 
   it('makes no guest of a confirmed node that only hp.cfg lists', async () => {

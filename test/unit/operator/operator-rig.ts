@@ -98,7 +98,7 @@ export async function createRig({ unl, peers = {}, threshold = 67 }: Setting) {
       reachability: () => ({ state: 'public', source: 'peers' })
     },
     config: { dir: '/srv/node', network: { restrict: false, observers: [] as PublicKey[] } },
-    heldGuests: { own: [], hosted: [], confirm: async () => {}, expel: async () => false },
+    heldGuests: { own: [], hosted: [], others: [], confirm: async () => {}, expel: async () => false },
     guests: {
       lists: { list: () => [] as { key: PublicKey; host: PublicKey }[], hasRoomFor: () => true },
       setCandidates: async (keys: PublicKey[], areGuests: boolean) => {
