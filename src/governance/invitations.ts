@@ -182,9 +182,9 @@ export class Invitations implements LedgerListener, ApprovalSource {
 
   async #onClaim(request: Uint8Array, from: PublicKey): Promise<Uint8Array> {
     const { key, stage } = openClaim(request, this.networkId, from)
-    // A claim that got no answer is repeated, and an observer's invitation is closed by then.
+    // A claim that got no answer is repeated, or the whole attempt is, and an observer's invitation is closed by then.
     const isTaken = (each: Entry) => each.key === key && each.admits === 'observer' && each.holder === from
-    if (stage === 'take' && this.#current().some(isTaken)) return new Uint8Array()
+    if (stage !== 'ready' && this.#current().some(isTaken)) return new Uint8Array()
     const entry = this.#find(key, from)
     if (entry.admits === 'observer' && this.host?.lists.hasRoomFor(from) === false)
       throw new RequestError('refused', 'this validator has reached its guest limit')

@@ -5,6 +5,8 @@ import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { afterAll, describe, expect, it, vi } from 'vitest'
+import { addressesOf } from '../../../src/cli/commands/join.ts'
+import { findInvitation, type Invitation } from '../../../src/cli/operator/invitation-line.ts'
 import { prepareJoin } from '../../../src/governance/join/prepare.ts'
 import { adminRequest, type PeerRow } from '../../../src/operator/admin-api/index.ts'
 import { HAS_BROWSER, openPage } from '../../helpers/browser.ts'
@@ -126,6 +128,25 @@ describe('a closed network', { timeout: 400_000 }, () => {
     await restart
     expect(onUnreachable).toHaveBeenCalledWith(expect.stringContaining('was lost'))
     expect(joined.isClosed).toBe(true)
+  })
+
+  it('is waited for by an invited node too, whose invitation stays valid', async () => {
+    const invitation = findInvitation(await succeed('invite', founder.dir, '--observer')) as Invitation
+    const [address = ''] = await addressesOf(invitation)
+    let restart: Promise<void> | undefined
+    const [onRefused, onUnreachable] = [vi.fn(), vi.fn()]
+    const { publicKey } = await prepareJoin({
+      ...{ dir: join(base, 'gus'), address, invitation, network: networkId, history: 'full' as const, config: {} },
+      ...{ log: pino({ level: 'silent' }), signal: new AbortController().signal },
+      waiting: { name: 'gus', forMs: Number.POSITIVE_INFINITY, onRefused, onUnreachable },
+      onStep: () => {
+        restart ??= founder.kill().then(() => founder.start())
+      }
+    })
+    await restart
+    expect(onUnreachable).toHaveBeenCalledWith(expect.stringContaining('was lost'))
+    expect(onRefused).not.toHaveBeenCalled()
+    expect(await callJson(['peers', 'guests', founder.dir])).toContainEqual(expect.objectContaining({ publicKey }))
   })
 
   it('is waited for while it restarts', async () => {

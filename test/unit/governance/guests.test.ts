@@ -285,6 +285,14 @@ it('admits an observer until it is expelled, and never proposes it', async () =>
   await expect(take(ann)).rejects.toThrow()
 })
 
+it("lets an observer repeat its whole attempt if the inviter's last answer was lost", async () => {
+  const { host, take } = await createPair('observer')
+  await take(ann)
+  await host.start()
+  await expect(host.call('claim', dedupKeyOf(ann), ann)).resolves.toHaveLength(0)
+  await expect(host.call('claim', dedupKeyOf(bob), bob)).rejects.toThrow(/another node has used it/)
+})
+
 it('shuts out the guests of a removed validator, whatever it says then', async () => {
   const { host, other, take } = await createPair('observer')
   await take(ann)
