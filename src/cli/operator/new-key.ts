@@ -77,6 +77,10 @@ export function adviseOnKey(
   ]
   if (oldKey === null || !unl.includes(oldKey)) return lines
   lines.push(`If no node uses the old key any more, also: hp-p2p unl remove <dir> ${oldKey}`)
+  if (unl.length === 1)
+    lines.push(
+      'A copy of the only validator does not know the address of the original. Once it runs: hp-p2p peers connect <dir> <host:port>'
+    )
   const needed = quorumOf(unl.length, threshold)
   if (unl.length - 1 >= needed) return lines
   const others =

@@ -4,7 +4,7 @@
  */
 
 export const CLOSING_ADVICE =
-  'set "restrict": true in hp.cfg on all nodes, which shuts out every observer that no validator has admitted (SECURITY.md, "A closed network"); where HP_P2P_CFG_RESTRICT is set, it overrides hp.cfg'
+  'set "restrict": true in hp.cfg on all nodes, and restart them one at a time, which shuts out every observer that no validator has admitted with `hp-p2p peers admit` (SECURITY.md, "A closed network"); where HP_P2P_CFG_RESTRICT is set, it overrides hp.cfg'
 
 /** Says what strangers can take from a web server whose network is open. Returns null for any other program. */
 export function describeExposure(settings: readonly string[] | undefined, cause: string): string | null {

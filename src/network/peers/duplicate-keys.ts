@@ -11,7 +11,7 @@ import { BoundedMap } from '../../base/util/collections/index.ts'
 export const DUPLICATE_KEY = 'twin'
 /** The remedy for the operators of both nodes, and of their peers. */
 export const DUPLICATE_KEY_ADVICE =
-  'it was copied, or stolen: stop one of the two; `hp-p2p rekey <dir>` gives a copied directory a key of its own'
+  'if a directory was copied, stop the copy, and give it a key of its own with `hp-p2p rekey <dir> --force`; if the key was stolen, see "A new key" in docs/recovery.md'
 
 /** Instances of one key that are remembered. */
 const INSTANCES_MAX = 4
