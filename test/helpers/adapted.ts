@@ -13,6 +13,7 @@ import { prepareProgram } from '../../src/cli/project/prepare.ts'
 import { createContractDir, loadConfig } from '../../src/config/index.ts'
 import type { Execution } from '../../src/contract/index.ts'
 import { createRunner } from '../../src/engine/run/runner.ts'
+import { Refusal } from '../../src/sdk/contract.ts'
 import { Replica, roomOfReader } from '../../src/storage/state/index.ts'
 import { makeTempDir } from './cluster.ts'
 import { findSandboxKeys } from './sandbox-lack.ts'
@@ -68,7 +69,8 @@ export async function openAdapted(json: object, files: Tree, keys: object = {}, 
     const run = await node.execute({ ...executionOf(frames, minutes), ...more }, new AbortController().signal)
     await (run.status === 'ok' ? node.state.commit(run.stateRoot) : node.state.rollback())
     const parts = run.outcome.outputs.flatMap(({ content }) => splitFrames(content)).filter(isFrame)
-    return { ...run, answers: parts.map(({ payload }) => Buffer.from(payload).toString()) }
+    const answers = parts.map(({ payload }) => Buffer.from(payload).toString())
+    return { ...run, answers, kinds: parts.map(({ kind }) => kind) }
   }
 
   /** Reads on a replica of the state, as a node does. */
@@ -89,6 +91,12 @@ export async function openAdapted(json: object, files: Tree, keys: object = {}, 
 
   const fileOf = (path: string): string => readFileSync(join(dir, 'state', path), 'latin1')
   return { dir, node, send, read, fileOf }
+}
+
+/** The response in the error of a request that the http adapter has undone or not run. */
+export function responseOfRefusal(error: unknown): Buffer {
+  if (error instanceof Refusal) return Buffer.from(error.message)
+  throw error
 }
 
 /** The status and the body of an HTTP answer. */

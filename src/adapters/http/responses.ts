@@ -2,6 +2,7 @@
  * Builds the answer to an HTTP message: either the server's response with its headers filtered, or the adapter's own
  * error response.
  */
+import { Refusal } from '../../sdk/contract.ts'
 import { measureOutput, roomForAnswer } from '../budget.ts'
 import type { Miss, Received } from './exchange.ts'
 import { agreeableHeaders, headerOf, hostOf } from './headers.ts'
@@ -20,6 +21,13 @@ export function ownResponse(status: number, text: string, ...headers: Header[]):
   const type: Header = ['content-type', 'text/plain; charset=utf-8']
   return encodeResponse({ status, headers: [type, ...headers], body: Buffer.from(`${text}\n`) })
 }
+
+/**
+ * The error for a request of a ledger that has had no effect. Clients and receipts would take any other answer for a success.
+ * Its text is the response that a node sends to a caller over HTTP.
+ */
+export const refusalOf = (status: number, text: string, ...headers: Header[]): Refusal =>
+  new Refusal(ownResponse(status, text, ...headers).toString())
 
 export function describeMiss(miss: Miss, timeout: number): [status: number, text: string] {
   if (miss === 'time') return [504, `the server took more than ${timeout} s`]

@@ -33,12 +33,12 @@ export type CallEnd = 'ok' | 'refused' | { error: string }
 export function judgeAnswer(bytes: Uint8Array = new Uint8Array(), kind?: string): CallEnd {
   const text = Buffer.from(bytes.buffer, bytes.byteOffset, Math.min(bytes.length, HEAD_BYTES)).toString('latin1')
   const [head = '', framed, plain, status = '200'] = HEAD.exec(text) ?? []
+  // 503 is deliberate, and also the adapter's answer while its server starts.
+  if (/^50[024]/.test(status)) return { error: `the server responded with status ${status}` }
   if ([kind, framed, plain].includes('error')) {
     const error = CRASHES.find((each) => text.startsWith(each, head.length))
     return error === undefined ? 'refused' : { error }
   }
-  // 503 is deliberate, and also the adapter's answer while its server starts.
-  if (/^50[024]/.test(status)) return { error: `the server responded with status ${status}` }
   return Number(status) < 400 ? 'ok' : 'refused'
 }
 

@@ -28,9 +28,8 @@ export const WEB: Dialect = {
   understand(outcome) {
     const [, status = '', text] = /^HTTP (\d{3})\b.*?\r?\n\r?\n(.*)$/s.exec(outcome.text) ?? []
     // Any other status counts as an answer, so the model rejects it unless its body is the right one.
-    return outcome.kind !== 'answered' || text === undefined
-      ? outcome
-      : { kind: KIND_OF_STATUS[status] ?? 'answered', text }
+    const isResponse = text !== undefined && ['answered', 'refused'].includes(outcome.kind)
+    return isResponse ? { kind: KIND_OF_STATUS[status] ?? outcome.kind, text } : outcome
   }
 }
 

@@ -49,10 +49,10 @@ async function start() {
   node.now = () => chain.timeMs
   const [steps, users] = [[] as string[], new Set<string>()]
   chain.contract = async (user, payload) => {
-    const { answers } = await adapted.send([payload])
+    const { answers, kinds } = await adapted.send([payload])
     users.add(user)
     steps.push(payload[0] === 0xff ? String(Buffer.from(payload).toString('latin1', 0, 80).split(' ')[2]) : 'whole')
-    return { kind: 'text', payload: Buffer.from(answers[0] ?? '') }
+    return { kind: kinds[0] === 'error' ? 'error' : 'text', payload: Buffer.from(answers[0] ?? '') }
   }
   const listPieces = () =>
     readdirSync(join(adapted.dir, 'state/hp-files'), { recursive: true }).filter((name) => name.includes('.'))
@@ -90,7 +90,7 @@ it('gives the server a large body once and whole, however it is sent', async () 
 })
 
 it('delivers the whole body to a server that responds first, and gives up on one that does not read', async () => {
-  const { ask, adapted } = await start()
+  const { ask, adapted, reached, listPieces } = await start()
   const stored = (name: string) => hash('sha1', Buffer.from(adapted.fileOf(name), 'latin1'))
   const body = randomBytes(6_000_000)
   const put = async (name: string) =>
@@ -104,6 +104,8 @@ it('delivers the whole body to a server that responds first, and gives up on one
     status: 502,
     text: expect.stringContaining('stopped reading')
   })
+  await reached('cancel')
+  expect(listPieces()).toEqual([])
 })
 
 it('keeps an unfinished body from the server, and removes it', async () => {

@@ -29,7 +29,7 @@ it("copying bin/ begins only once the request's budget is paused", async () => {
     return waiting
   })
   const server = new LedgerServer(['sh', '-c', 'exit 1'], OPTIONS, join(dir, 'state'), await makeTempDir())
-  await server.serve(parseRequest(Buffer.from('POST /')), 'ann', new LedgerBudget(1))
+  await expect(server.serve(parseRequest(Buffer.from('POST /')), 'ann', new LedgerBudget(9))).rejects.toThrow('503')
   expect([wasCopied[0], wasCopied.at(-1)]).toEqual([false, true])
 })
 

@@ -14,6 +14,7 @@ import {
   readCommitted,
   UnreadableLog
 } from '../../../src/adapters/wal.ts'
+import { responseOfRefusal } from '../../helpers/adapted.ts'
 import { makeTempDir } from '../../helpers/cluster.ts'
 import { NEEDS_PYTHON } from '../../helpers/needs.ts'
 
@@ -138,7 +139,8 @@ describe('an answered commit without checksums', NEEDS_PYTHON, () => {
     onTestFinished(() => server.stop().finally(() => log.mockRestore()))
     const ask = async (word: string) => {
       const request = parseRequest(Buffer.from(`POST /${word}`))
-      const { status, body } = parseResponse(await server.serve(request, word, new LedgerBudget(9)))
+      const response = await server.serve(request, word, new LedgerBudget(9)).catch(responseOfRefusal)
+      const { status, body } = parseResponse(response)
       return status === 200 ? String(body) : status
     }
     expect([await ask('pay'), await ask('crash'), await ask('count')]).toEqual(['1', 502, '1'])

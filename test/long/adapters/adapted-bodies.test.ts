@@ -20,6 +20,7 @@ const PROJECT = {
   'bin/app.cjs': `
 const [fs, { pipeline }] = [require('fs'), require('stream/promises')]
 require('http').createServer(async (request, response) => {
+  if (request.url === '/') return response.end()
   if (request.url === '/private') return request.resume().on('end', () => response.writeHead(401).end())
   if (request.method === 'PUT') {
     await pipeline(request, fs.createWriteStream('body'))

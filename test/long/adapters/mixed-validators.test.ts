@@ -19,7 +19,7 @@ const PROJECT = {
 const fs = require('fs')
 require('http').createServer(({ method, url }, response) => {
   if (method === 'PUT') fs.writeFileSync(url.slice(1), '')
-  else response.setHeader('last-modified', fs.statSync(url.slice(1)).mtime.toUTCString())
+  else response.setHeader('last-modified', fs.statSync('.' + url).mtime.toUTCString())
   response.end()
 }).listen(8000)`
 }

@@ -60,6 +60,13 @@ it.each(['::ffff:127.0.0.1', '::1'])('%s, which may be a proxy, confirms only th
   expect(calls.failures).toBeNull()
 })
 
+it("an adapter's error for a crash of its server is a failure", () => {
+  const failure = { error: 'the server responded with status 502' }
+  expect(judgeAnswer(ownResponse(502, 'crashed'), 'error')).toEqual(failure)
+  expect(judgeAnswer(Buffer.from('\x1e1 error HTTP 502\\n\n'))).toEqual(failure)
+  expect(judgeAnswer(Buffer.from('HTTP 200'), 'error')).toBe('refused')
+})
+
 it('a server that is starting has not failed', () => {
   expect(judgeAnswer(ownResponse(503, 'starting'))).toBe('refused')
 })

@@ -19,9 +19,9 @@ export function countRefusals(sent: number, outputs: readonly UserOutput[], isWe
     .flatMap(({ user, content }) => (isReservedKey(user) ? [] : splitFrames(content)))
     .filter(isFrame)
   const reasons = frames.flatMap(({ kind, payload }) => {
-    if (kind === 'error') return escapeText(Buffer.from(payload).toString())
     const status = isWeb ? responseOf(payload)?.status : undefined
-    return status !== undefined && status >= 400 ? `the status ${status}` : []
+    if (status !== undefined && status >= 400) return `the status ${status}`
+    return kind === 'error' ? escapeText(Buffer.from(payload).toString()) : []
   })
   return { sent, refused: reasons.length, reason: reasons[0] ?? null }
 }

@@ -93,7 +93,7 @@ export async function profileProgram(
     const { outcome, result } = runs[0] as ScratchRun
     const text = await ifThere(readFile(join(node.state.stateDir, PROFILE_FILE), 'utf8'))
     const answers = outcome.outputs.flatMap(({ content }) => splitFrames(content)).filter(isFrame)
-    const statuses = answers.map(({ kind, payload }) => (kind === 'error' ? 500 : (responseOf(payload)?.status ?? 200)))
+    const statuses = answers.map(({ kind, payload }) => responseOf(payload)?.status ?? (kind === 'error' ? 500 : 200))
     const countFrom = (lowest: number) => inputs.length - statuses.filter((status) => status < lowest).length
     const quoted = answers.map(({ payload }) => Buffer.from(payload.subarray(0, QUOTED_BYTES_MAX)).toString())
     const unknown = statuses.filter((status, at) => UNKNOWN.includes(status) || NO_HTTP.test(quoted[at] ?? ''))

@@ -11,6 +11,7 @@ import {
   parseResponse
 } from '../../../../adapters/http/message.ts'
 import type { RequestAnswer } from '../../../../base/model/index.ts'
+import { orElse } from '../../../../base/util/thrown.ts'
 import { sendAnswer } from '../../api/answers.ts'
 import { HttpError } from '../../errors.ts'
 import type { Exchange } from '../../exchange.ts'
@@ -79,7 +80,10 @@ export function toResponse(answer: RequestAnswer | null): HttpResponse {
 
 /** The node frames the response itself, so nothing in a program's answer can begin a second one. */
 export async function send(exchange: Exchange, answer: RequestAnswer | null): Promise<void> {
-  await (answer?.kind === 'error' ? sendAnswer(exchange, answer) : sendResponse(exchange, toResponse(answer)))
+  if (answer?.kind !== 'error') return await sendResponse(exchange, toResponse(answer))
+  // The adapter's error for a request that it has undone is a response. Those of the contract library are plain text.
+  const response = orElse(() => parseResponse(asBuffer(answer.payload)), null)
+  await (response === null ? sendAnswer(exchange, answer) : sendResponse(exchange, response))
 }
 
 export async function sendResponse(exchange: Exchange, response: HttpResponse): Promise<void> {

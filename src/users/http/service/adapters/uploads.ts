@@ -112,8 +112,8 @@ class BodyUpload {
         offset += piece.length
       }
       const { answers } = await this.#end(sender.encodeEnd(head), hash.digest())
-      // The answer may be that of an earlier attempt, which leaves this one's pieces unused.
-      if (this.#callersKey !== undefined) sender.cancel()
+      // The answer may be that of an earlier attempt, which leaves this one's pieces unused. So does an error.
+      if (this.#callersKey !== undefined || answers[0]?.kind === 'error') sender.cancel()
       await send(exchange, answers[0] ?? null)
     } catch (error) {
       sender.cancelAfter(error)
