@@ -108,6 +108,7 @@ export class LateWrites {
     const wasAlive = server.isAlive
     if (maySaveAnyTime(this.options)) await this.#drain(server, isUnsaved)
     else await world.pass(this.options.linger ?? 0)
+    await this.checkPort(server)
     if (wasAlive && !server.isAlive && (await isUnsaved()))
       await this.#undo(server, { kind: 'refused', text: ENDED, requests }, unsaved[0]?.message)
     const hasTimer = world.isLogical && world.findFirstTimer(PROBE_MS) !== null
@@ -128,6 +129,12 @@ export class LateWrites {
     if (!hasTimerWritten) await this.#terminate(server)
     if (!hasSurvived || !(await isUntouched()))
       await this.#undo(server, { kind: 'probed', first, hasTimerWritten }, message)
+  }
+
+  /** Call this once the server's timers have run. One may have opened the port for which the requests were meant. */
+  async checkPort(server: WebServer): Promise<void> {
+    const doubt = server.findPortDoubt()
+    if (doubt !== null) await this.refuse(server, doubt)
   }
 
   /** Refuses all requests of the ledger. */

@@ -28,6 +28,9 @@ export interface Listening {
   named: number[]
 }
 
+const listFixed = ({ ports, named }: Listening): number[] =>
+  ports.filter((port) => named.includes(port) || (port > 0 && port < FIRST_EPHEMERAL))
+
 /**
  * Returns the port, or why there is none, in words that are the same on all nodes.
  *
@@ -36,7 +39,7 @@ export interface Listening {
 export function choosePort(listening: Listening, rule: PortRule | undefined, isDeploy: boolean): number | string {
   const { ports, opened } = listening
   const named = listening.named.find((port) => ports.includes(port))
-  const fixed = ports.filter((port) => port === named || (port > 0 && port < FIRST_EPHEMERAL))
+  const fixed = listFixed(listening)
   const candidates = fixed.length > 0 ? fixed : ports
   const lowest = candidates[0] as number
   if (rule === 'lowest') return named ?? lowest
@@ -46,6 +49,19 @@ export function choosePort(listening: Listening, rule: PortRule | undefined, isD
     if (named !== undefined && (!isDeploy || (first ?? named) === named)) return named
     if (!isDeploy && (first ?? lowest) === lowest) return lowest
   }
+  return describeDoubt(fixed)
+}
+
+/**
+ * Returns why a port that was chosen at the server's start is in doubt, now that further ones are open. The choice must
+ * not depend on how soon a port opens.
+ */
+export function doubtPort(chosen: number, listening: Listening, rule: PortRule | undefined): string | null {
+  if (!listening.ports.includes(chosen) || choosePort(listening, rule, false) === chosen) return null
+  return describeDoubt(listFixed(listening))
+}
+
+function describeDoubt(fixed: number[]): string {
   const found = fixed.length > 0 ? `the ports ${fixed.join(', ')}` : 'several ports'
   return `the server listens on ${found}, and only one is for users: name it as "port" in "adapteroptions" of contract.json`
 }

@@ -65,6 +65,8 @@ const REPEAT_SHARE = 0.3
 const LOOK_MS = 100
 /** After a `PortClash`, reads are left to the ledgers for this long. */
 const CLASH_MS = 60_000
+/** A search for the server's ports takes milliseconds, so it is not repeated sooner. */
+const PORTS_MS = 250
 const SHOWN_NAME_MAX = 400
 const NO_PORT = 'without a sandbox, reads need a server that starts on the port in the variable PORT: send a request'
 const STILL_STARTING = "the server is starting: ask again. If that lasts, the node's log/reads has its last lines"
@@ -108,6 +110,9 @@ export class ReadServer {
   #mayLoseSave = false
   #clashEndsMs = 0
   #wasBusy = false
+  /** Why reads may have gone to the wrong port. It outlasts the server, because the next one would open its ports as late. */
+  #portDoubt: string | null = null
+  #portsDueMs = 0
 
   /** @param copyDirs the places for the copy, the fastest first. They are replaced. */
   constructor(
@@ -148,6 +153,11 @@ export class ReadServer {
     const { timeout } = this.options
     this.noteState(version)
     if (performance.now() < this.#clashEndsMs) return refuseForPort()
+    this.#checkPort()
+    if (this.#portDoubt !== null) {
+      await this.stop()
+      return ownResponse(503, this.#portDoubt)
+    }
     await this.#follow()
     const wasListening = this.#ofStart !== null
     const server = this.#server ?? (await asStart(() => this.#start()))
@@ -193,6 +203,12 @@ export class ReadServer {
     this.#timers.forgetThreads()
     this.#isMirrorChanged = this.#wasBusy = this.#mayLoseSave = false
     this.#ofStart = null
+  }
+
+  #checkPort(): void {
+    if (performance.now() < this.#portsDueMs) return
+    this.#portDoubt ??= this.#server?.findPortDoubt() ?? null
+    this.#portsDueMs = performance.now() + PORTS_MS
   }
 
   get #repeatMs(): number {

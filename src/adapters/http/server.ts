@@ -30,7 +30,7 @@ import { REMOTE_PEER, SOURCE_ADDRESS } from './callers.ts'
 import type { Address } from './connection.ts'
 import { isInMemory } from './copy-layout.ts'
 import { HEAD_BYTES_MAX } from './message.ts'
-import { choosePort, findNamedPorts, PORT, type PortRule } from './port-choice.ts'
+import { choosePort, doubtPort, findNamedPorts, PORT, type PortRule } from './port-choice.ts'
 import { PRELOADS, readOpened } from './preloads.ts'
 import { SEES_LOOPBACK, seesRealPeer } from './real-peer.ts'
 import { withPort } from './shared-loopback.ts'
@@ -98,6 +98,8 @@ export class WebServer {
   readonly #rule: PortRule | undefined
   /** Where a server with several ports most likely takes requests, the likeliest first. */
   readonly likelyPorts: number[]
+  /** The port for requests, if nothing names it. A likelier one may yet open. */
+  #guessedPort: number | null = null
   #probe: { socket: Socket; place: string | number } | null = null
   #failedProbes = 0
 
@@ -224,23 +226,36 @@ export class WebServer {
   /** @throws StartFailure */
   #choose(found: Address[], isDeploy: boolean): Address {
     const likeliest = found[0] as Address
-    const opened = readOpened(this.#socketPath)
-    const swapped = opened.filter(({ path }) => path !== '' && existsSync(path))
+    const { swapped, places, listening } = this.#placePorts(found)
     const hasOwnSocket = 'path' in likeliest && !swapped.some(({ path }) => path === likeliest.path)
     if (this.#namedPort !== undefined || hasOwnSocket || (this.#rule === 'lowest' && 'path' in likeliest))
       return likeliest
-    const places = new Map<number, Address>()
-    for (const { port, path } of swapped) if (!places.has(port)) places.set(port, { path })
-    for (const address of found) if ('port' in address && !places.has(address.port)) places.set(address.port, address)
-    const ports = [...places.keys()].sort((a, b) => a - b)
-    const listening = { ports, opened: opened.map(({ port }) => port), named: this.likelyPorts }
+    const { ports } = listening
     const port = choosePort(listening, this.#rule, isDeploy)
     if (typeof port === 'string') throw new StartFailure(port)
     if (ports.length > 1 && (isDeploy || !this.likelyPorts.includes(port)))
       warnOperator(
         `the server listens on the ports ${ports.join(', ')}, and gets its requests at ${port}. Set "port" in "adapteroptions" of contract.json before you change the server`
       )
+    if (this.#rule !== 'lowest' && !this.likelyPorts.includes(port)) this.#guessedPort = port
     return places.get(port) as Address
+  }
+
+  /** Returns why the server must get no requests, if it has opened a port since its start that may be the one for users. */
+  findPortDoubt(): string | null {
+    if (this.#guessedPort === null) return null
+    return doubtPort(this.#guessedPort, this.#placePorts(findTcpListeners(this.pids())).listening, this.#rule)
+  }
+
+  /** Finds the address of each open port. A preload may have swapped a port for a unix socket. */
+  #placePorts(found: Address[]) {
+    const opened = readOpened(this.#socketPath)
+    const swapped = opened.filter(({ path }) => path !== '' && existsSync(path))
+    const places = new Map<number, Address>()
+    for (const { port, path } of swapped) if (!places.has(port)) places.set(port, { path })
+    for (const address of found) if ('port' in address && !places.has(address.port)) places.set(address.port, address)
+    const ports = [...places.keys()].sort((a, b) => a - b)
+    return { swapped, places, listening: { ports, opened: opened.map(({ port }) => port), named: this.likelyPorts } }
   }
 
   #checkExit(): void {

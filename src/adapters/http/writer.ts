@@ -161,6 +161,7 @@ export class LedgerServer {
         await this.#hold(this.#server)
         if (this.options.linger !== undefined) await world.pass(this.options.linger)
         await this.#server.settle(this.options.timeout * 1000)
+        await this.#late.checkPort(this.#server)
       }
       this.#logs.advance(ledgerHash)
       await this.#rest()

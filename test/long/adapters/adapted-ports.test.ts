@@ -5,6 +5,8 @@ import { describe, expect, it } from 'vitest'
 import { brief, openAdapted } from '../../helpers/adapted.ts'
 import { NEEDS_PYTHON, skipFor } from '../../helpers/needs.ts'
 import { findSandboxLack } from '../../helpers/sandbox-lack.ts'
+import { findTracingLack } from '../../helpers/tracing-lack.ts'
+import { waitUntil } from '../../helpers/wait.ts'
 
 const NEEDS_SANDBOX = skipFor(await findSandboxLack())
 const NODE = { adapter: 'http', binary: 'node', binargs: ['bin/app.js'] }
@@ -65,6 +67,36 @@ http.server.HTTPServer(("192.0.2.7", 5000), Handler).serve_forever()`
 
   it('may ask for a privileged port', async () => {
     expect(await answerOf(serve('80', 'app'))).toBe('200 app')
+  })
+})
+
+describe('a server that opens a further port after its start', skipFor(findTracingLack()), () => {
+  const REFUSED = /^50[23] .*ports 3000, 8000.*"port"/
+  const later = (port: string) => `${serve('3000', 'first')} setTimeout(() => { ${serve(port, 'second')} }, 2000)`
+
+  it.each([
+    ['with no options', { shutdown: undefined }],
+    ['if it stays', { linger: 2500 }]
+  ])('is refused if that is PORT, %s', async (_, options) => {
+    expect(await answerOf(later('process.env.PORT'), options)).toMatch(REFUSED)
+  })
+
+  it('is served if the option names its port, or the choice would have been the same', async () => {
+    expect(await answerOf(later('process.env.PORT'), { shutdown: undefined, port: 8000 })).toBe('200 second')
+    expect(await answerOf(later('9100'), { shutdown: undefined })).toBe('200 first')
+  })
+
+  it('serves no more reads once PORT is open, also after a restart', async () => {
+    const script = `require('http').createServer(({ url }, response) => {
+      if (url === '/open') ${serve('process.env.PORT', 'second')}
+      if (url === '/write') require('fs').writeFileSync('data', '')
+      response.end('first')
+    }).listen(3000)`
+    const { read, send } = await openAdapted(NODE, { 'bin/app.js': script })
+    await read('GET /open')
+    await waitUntil('the refusal', async () => REFUSED.test(brief(await read('GET /'))))
+    await send(['POST /write'])
+    expect(brief(await read('GET /'))).toMatch(REFUSED)
   })
 })
 
