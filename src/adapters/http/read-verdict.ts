@@ -3,7 +3,8 @@
  *
  * Invariant: the answer of a read that has changed the state never leaves the adapter, unless the project has declared
  * that change disposable. The read is refused as one for a path of `writes` is, so nodes of all releases then send an
- * ordinary request. A read whose server is still at work gets a ledger too, if it can have one.
+ * ordinary request. A read whose server is still at work, or that has only touched a file, gets a ledger too, if it can have
+ * one. Many servers touch a lock or a session for each download, which must not fail for that.
  */
 import { isNamedAsDatabaseLog } from '../database-logs.ts'
 import { type Change, findEntry, nameOf } from './disposable.ts'
@@ -21,6 +22,8 @@ const NAME_LENGTH_MAX = 256
 
 export interface ReadFacts {
   changes: Change[]
+  /** The files that have got a new time, by which a server may keep a session alive. */
+  touched?: Change[]
   /** What it has written beside the code, outside of `data`. A ledger answers that with an error that names the path. */
   stray: string | null
   status: number
@@ -35,7 +38,7 @@ export interface ReadFacts {
 }
 
 export type ReadVerdict =
-  /** `isInDoubt`: no write has been seen. The answer may go to a caller who can have no ledger. */
+  /** `isInDoubt`: no new content has been seen. The answer may go to a caller who can have no ledger. */
   { needsLedger: true; written: string[]; isInDoubt: boolean } | { needsLedger: false; droppedBy: string[] }
 
 export function judgeRead(facts: ReadFacts, disposable: readonly string[]): ReadVerdict {
@@ -43,8 +46,10 @@ export function judgeRead(facts: ReadFacts, disposable: readonly string[]): Read
   const strays = facts.stray === null ? [] : [facts.stray]
   const written = [...strays, ...facts.changes.filter((_, at) => entries[at] === undefined).map(nameOf)]
   const hasWritten = written.length > 0 || (facts.hasReadOnlyFiles && facts.status >= 500)
-  const mayHaveWritten = hasWritten || (facts.isBusy && !facts.isLarge)
-  if (mayHaveWritten && !facts.isExcepted) return { needsLedger: true, written, isInDoubt: !hasWritten }
+  const touched = (facts.touched ?? []).filter((change) => findEntry(disposable, change) === undefined).map(nameOf)
+  const mayHaveWritten = hasWritten || ((facts.isBusy || touched.length > 0) && !facts.isLarge)
+  if (mayHaveWritten && !facts.isExcepted)
+    return { needsLedger: true, written: [...new Set([...written, ...touched])], isInDoubt: !hasWritten }
   const droppedBy = entries.map((entry) => entry ?? EXCEPTION)
   return { needsLedger: false, droppedBy: [...new Set(droppedBy)] }
 }

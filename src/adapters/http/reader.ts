@@ -78,7 +78,7 @@ const TOO_LARGE = 'this request needs a ledger, and its response is too large fo
 /** The empty `WROTE` keeps these ledgers within the node's budget, from which only the paths of `writes` are exempt. */
 const refuseForPort = (): Buffer => ownResponse(405, NO_PORT, WRITES, encodeNames(WROTE, []))
 
-type Findings = Pick<ReadFacts, 'changes' | 'stray' | 'isBusy'>
+type Findings = Required<Pick<ReadFacts, 'changes' | 'touched' | 'stray' | 'isBusy'>>
 type Hold = 'appending' | 'other' | undefined
 
 export class ReadServer {
@@ -228,7 +228,7 @@ export class ReadServer {
     return await this.#scan(server, !(await server.settle(waitMs)))
   }
 
-  /** @param countsTimes a new time is a change too. For a GET it is none, as many pages touch their session or a lock. */
+  /** @param countsTimes a new time is a change like any other. For a GET, the file is only listed as touched. */
   async #scan(server: WebServer, isBusy: boolean, countsTimes = false): Promise<Findings> {
     const copy = this.#copy
     const suspects = (await this.#writable?.findSuspects(server.pids()))?.filter((path) => !copy.writes.has(path)) ?? []
@@ -237,6 +237,7 @@ export class ReadServer {
     const found = (await copy.scan(suspects)).filter(({ path }) => !this.#local.has(path))
     const dated = found.flatMap(({ path, before, after }) => (before?.ctimeNs === after?.ctimeNs ? [] : path))
     this.#writable?.follow(dated)
+    const touched = found.flatMap(({ path }) => (copy.hasNewTime(path) ? this.#markStore({ path }) : []))
     for (const { path } of found) if (this.#byStart.isHarmless(path, countsTimes)) copy.writes.delete(path)
     const writes = found.filter(({ path }) => copy.writes.has(path))
     const compare = (path: string): Change[] => {
@@ -252,7 +253,7 @@ export class ReadServer {
     // Wait for a tick of the file clock, so that the next write gets a time that the copy has not seen.
     if (dated.length > 0) await nextFileTime()
     this.#cleanAtMs = changes.length === 0 && !isBusy ? performance.now() : null
-    return { changes, stray, isBusy }
+    return { changes, touched, stray, isBusy }
   }
 
   /** @param leftMs of the read's time, or null if the server is not worth a wait */
@@ -265,7 +266,7 @@ export class ReadServer {
     const isBusy = !(await server.settle(waitMs))
     // A timer that ran out between the scan and this look would be in neither.
     const dueMs = this.#timers.endRead(server, endMs)
-    const facts: ReadFacts = {
+    const facts: ReadFacts & Findings = {
       ...(await this.#scan(server, isBusy, request.method === 'POST')),
       status: response.status,
       isExcepted,
@@ -273,12 +274,17 @@ export class ReadServer {
       hasReadOnlyFiles: this.#copy.links.size > 0
     }
     let verdict = judgeRead(facts, this.#disposable)
-    const hasTimer = dueMs !== null && !verdict.needsLedger && !facts.isBusy && !isExcepted
+    const hasWritten = verdict.needsLedger && !verdict.isInDoubt
+    const hasTimer = dueMs !== null && !hasWritten && !facts.isBusy && !isExcepted
     if (hasTimer && dueMs > endMs) verdict = judgeRead({ ...facts, isBusy: true }, this.#disposable)
     else if (hasTimer) {
       await delay(Math.max(0, dueMs - performance.now()))
       const later = await this.#scan(server, !(await server.settle(SETTLE_MS)), request.method === 'POST')
-      Object.assign(facts, later, { changes: [...facts.changes, ...later.changes], stray: later.stray ?? facts.stray })
+      Object.assign(facts, later, {
+        changes: [...facts.changes, ...later.changes],
+        touched: [...facts.touched, ...later.touched],
+        stray: later.stray ?? facts.stray
+      })
       verdict = judgeRead(facts, this.#disposable)
       this.#timers.noteOutcome(server, verdict.needsLedger)
     }

@@ -2,6 +2,8 @@
 import { cpSync, existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { parseResponse } from '../../../src/adapters/http/message.ts'
+import { readMarks } from '../../../src/adapters/http/read-verdict.ts'
 import { YOUNG_LEDGERS } from '../../../src/base/model/wire.ts'
 import { loadConfig } from '../../../src/config/index.ts'
 import { brief, openAdapted } from '../../helpers/adapted.ts'
@@ -114,6 +116,21 @@ describe('the files of an adapted server', { ...NEEDS_TRACER, timeout: 300_000 }
     const time = await ask(['put("a"); ns("a")'])
     expect(await read(post('fs.utimesSync("a", 1, 9)'))).toMatch(/^HTTP 405.*hp-adapter: writes/s)
     expect(parse(await read(post('ns("a")')))).toBe(time)
+  })
+
+  it('get a new time from a GET in a ledger, unless they are disposable', async () => {
+    const { ask, read, send, look } = await open({ linger: undefined, disposable: ['lock'] })
+    const time = await ask(['put("session"); put("lock"); ns("session")'])
+    const touch = (path: string) => `GET /${encodeURIComponent(`fs.utimesSync("${path}", new Date(), new Date())`)}`
+    const marksOf = async (request: string) => readMarks(parseResponse(Buffer.from(await read(request))))
+    expect(await marksOf(touch('lock'))).toMatchObject({ cause: null })
+    // A caller who can have no ledger gets the read's own answer.
+    const marks = await marksOf(touch('session'))
+    expect(marks).toMatchObject({ cause: 'state', written: ['state/session'], hasAnswer: true })
+    expect(await look('ns("session")')).toBe(time)
+    expect(await marksOf('GET /0')).toMatchObject({ cause: null })
+    expect((await send([`${touch('session')}\nhp-saves-late: 1\n\n`])).answers.map(brief)).toEqual(['200 null'])
+    expect(toMs(await look('ns("session")'))).toBe(2000)
   })
 
   it('cannot have the name of the record', async () => {
