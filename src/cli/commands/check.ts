@@ -224,7 +224,7 @@ async function checkAdapted(
   })
   const report = await search.find()
   const command = adaptedCommandOf(search.subject)
-  if (command !== null) await nameEntropy(report, command, root, named)
+  if (command !== null) await nameEntropy(report, command, settingsOf(search.subject), root, named)
   const { words: [program = '', ...args] = [], options: { data = [], local = [] } = {} } = command ?? {}
   // With -n, PHP reads no settings of the machine.
   if (!args.includes('-n')) report.notes.push(...describeHiddenSettings(program, settingsOf(search.subject)))

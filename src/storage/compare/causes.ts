@@ -3,7 +3,7 @@
 /** Maps each cause to its name and its remedy. */
 export const CAUSES = {
   random: ['random numbers', "derive them from the ledger's hash"],
-  'map-order': ['the order of a map or set', 'sort the keys'],
+  'map-order': ["the order of a map or set (such as a Go map, or Java's Map.of)", 'sort the keys'],
   clock: ['the clock', "use the ledger's time, and seed no generator from the clock"],
   address: ['a memory address', 'do not print, hash or sort objects by their identity'],
   pid: ['a process id', 'keep it out of names, seeds and contents'],

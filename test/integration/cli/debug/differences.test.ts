@@ -113,6 +113,7 @@ describe('a report of what differs', () => {
 
   it.each([
     ['{"a":1,"b":2}', '{"b":2,"a":1}', 'the order of a map'],
+    ['{id=1, name=2}', '{name=2, id=1}', "the order of a map or set (such as a Go map, or Java's Map.of)"],
     ['in /srv/one/state', 'in /srv/two/state', 'an absolute path'],
     ['0.1234567890123', '0.9234567890124', 'random numbers'],
     ['2031-01-01T10:00:01Z', '2031-01-01T10:00:02Z', 'the clock']

@@ -15,6 +15,8 @@ const FILES_MAX = 2000
 const SCRIPT_BYTES_MAX = 64 * 1024
 const ELF = '\x7fELF'
 const X86_64 = 62
+const GO_BUILD_INFO = '\xff Go buildinf:'
+const GO_DEFAULTS = '\nbuild\tDefaultGODEBUG='
 
 const PROCESSOR = 'entropy from the processor'
 /** Texts in a program's file that show a source of entropy. The adapters turn off those that have `isPreloaded`. */
@@ -53,9 +55,27 @@ interface Source {
   found: string
   isPreloaded?: boolean
   isOfMachine?: boolean
+  remedy?: string
 }
 
-function findSource(file: Buffer, hasPreload: boolean): Source | undefined {
+/** In this mode, Go seeds a generator of its own from clock jitter. It panics if it finds too little, so a check may fail without a leak. */
+const GO_IN_FIPS_MODE: Source = {
+  found: `${PROCESSOR} by clock jitter in Go's FIPS 140 mode`,
+  remedy: 'set "GODEBUG": "fips140=off" in "env" of contract.json'
+}
+
+/** The variable GODEBUG overrides the default in a Go program's build information. */
+function isGoInFipsMode(file: Buffer, variables: readonly string[]): boolean {
+  if (!file.includes(GO_BUILD_INFO, 0, 'latin1')) return false
+  const at = file.indexOf(GO_DEFAULTS)
+  const built = at < 0 ? '' : file.toString('latin1', at, file.indexOf('\n', at + 1))
+  const given = variables.filter((each) => each.includes('GODEBUG='))
+  const modes = [built, ...given].join().match(/(?<=fips140=)\w+/g)
+  return (modes?.at(-1) ?? 'off') !== 'off'
+}
+
+function findSource(file: Buffer, hasPreload: boolean, variables: readonly string[]): Source | undefined {
+  if (isGoInFipsMode(file, variables)) return GO_IN_FIPS_MODE
   // OpenSSL and BoringSSL contain such code, which the agreed world turns off by this variable.
   if (file.toString('latin1', 0, ELF.length) !== ELF || file.includes('OPENSSL_ia32cap')) return undefined
   const known = SOURCES.find(({ text, isPreloaded }) => !(isPreloaded && hasPreload) && file.includes(text))
@@ -86,23 +106,26 @@ async function listFiles(words: string[], root: string | undefined, named: strin
 /**
  * Replaces the cause `timing` in a report if a file of the program takes such entropy, and adds a note.
  *
+ * @param settings the program's, which have its variables
  * @param root the project's folder. Without one, `named` is the program.
  */
 export async function nameEntropy(
   report: CheckReport,
   { name, options, words }: AdaptedCommand,
+  settings: readonly string[],
   root: string | undefined,
   named: string
 ): Promise<void> {
   const leaks = report.leaks.filter(({ cause }) => cause === 'timing')
-  for (const path of leaks.length === 0 ? [] : await listFiles(words, root, named)) {
-    const source = findSource(await readIfSmall(path, FILE_BYTES_MAX), name === 'stdio' || options.entropy !== false)
-    if (source === undefined) continue
+  const hasPreload = name === 'stdio' || options.entropy !== false
+  for (const path of report.ok ? [] : await listFiles(words, root, named)) {
+    const source = findSource(await readIfSmall(path, FILE_BYTES_MAX), hasPreload, [...settings, ...words])
+    if (source === undefined || (leaks.length === 0 && source !== GO_IN_FIPS_MODE)) continue
     for (const leak of source.isOfMachine ? [] : leaks) leak.cause = 'processor-entropy'
     const remedy = source.isPreloaded
       ? 'set "entropy": true in "adapteroptions"'
       : 'use a build without it. If that differs too, the cause is timing'
-    report.notes.push(`${path} can take ${source.found}, which nodes cannot agree on: ${remedy}`)
+    report.notes.push(`${path} can take ${source.found}, which nodes cannot agree on: ${source.remedy ?? remedy}`)
     return
   }
 }
