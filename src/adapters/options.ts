@@ -169,6 +169,11 @@ export const OPTIONS = {
    * names such as `order_id`.
    */
   verbatim: { ...SWITCH, adapter: 'http' },
+  /**
+   * With `false`, the server gets a UUID in `Idempotency-Key` unchanged, and not as a hash. A retry without a token then runs
+   * again, unless the server itself honours the key.
+   */
+  hashkeys: { ...SWITCH, adapter: 'http' },
   /** With `true`, a text without a final line end gets one, as `bc` needs, and a text answer loses its last one. */
   lines: { ...SWITCH, adapter: 'stdio' },
   /**

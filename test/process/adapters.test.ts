@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { cpSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -140,5 +141,9 @@ describe('the http adapter', () => {
     for (const changed of [await order(one, 'table'), await order(other, 'chair', { Authorization: 'Bearer other' })])
       expect([changed.status, await changed.json()]).toMatchObject([422, { error: 'key_reused' }])
     expect((await seenBy(await fetch(`${one}/`))).notes.match(/chair|table/g)).toEqual(['chair'])
+
+    const uuid = { 'Idempotency-Key': randomUUID() }
+    for (const url of [one, other])
+      expect((await seenBy(await order(url, 'lamp', uuid))).notes.match(/lamp/g)).toHaveLength(1)
   })
 })

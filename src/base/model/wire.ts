@@ -86,6 +86,8 @@ export const WIRE = {
   newest: 11,
   /** Every peer supports this version. A network below it moves to it at once, and serves its users only then. */
   oldestPeer: 10,
+  /** An adapted server gets a hash of a UUID in `Idempotency-Key`. It must get the same key through every node. */
+  hashedKeys: 11,
   ...RULES_OF_HISTORY
 } as const
 

@@ -21,7 +21,13 @@ describe('an existing application', () => {
     const folder = await folderOf({ 'server.js': '' })
     const refusal = await prepare(folder, { adapter: 'http' }).then(String, (error: Error) => error.message)
     const project = await folderOf({ 'bin/server.js': '', 'contract.json': /\{.*\}/.exec(refusal)?.[0] ?? '' })
-    expect((await prepare(project)).manifest.args.slice(1)).toEqual(['http', '--', 'node', 'bin/server.js'])
+    expect((await prepare(project)).manifest.args.slice(1)).toEqual([
+      'http',
+      'hashkeys=true',
+      '--',
+      'node',
+      'bin/server.js'
+    ])
   })
 
   it('is told what stays behind if only its main file is named', async () => {

@@ -1,8 +1,9 @@
 /** Large bodies, from a caller through the node's route, the real adapter and a real server. Only consensus is a model. */
-import { hash, randomBytes } from 'node:crypto'
+import { hash, randomBytes, randomUUID } from 'node:crypto'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
+import { WIRE } from '../../../src/base/model/wire.ts'
 import { createAdapterFallback } from '../../../src/users/http/service/adapters/web-adapter.ts'
 import { brief, openAdapted } from '../../helpers/adapted.ts'
 import { adapterParts } from '../../helpers/adapter-parts.ts'
@@ -33,7 +34,7 @@ require('http').createServer(async (request, response) => {
   fs.appendFileSync('got', line)
   response.end(line)
 }).listen(8000)`
-const OPTIONS = { maxbody: 1, reads: ['/list', '/query'], shutdown: false }
+const OPTIONS = { hashkeys: true, maxbody: 1, reads: ['/list', '/query'], shutdown: false }
 const BODY = randomBytes(150_000)
 const LINE = `${BODY.length} ${hash('sha1', BODY)}\n`
 const CHUNKED = { 'transfer-encoding': 'chunked' }
@@ -87,6 +88,19 @@ it('gives the server a large body once and whole, however it is sent', async () 
   expect([adapted.fileOf('got'), listPieces()]).toEqual([LINE.repeat(4), []])
   await ask('/a', { body: 'small', headers: CHUNKED })
   expect(steps.at(-1)).toBe('whole')
+})
+
+it('runs a large body with a UUID once, whose expiry no piece takes', async () => {
+  const { ask, adapted, node, reached } = await start()
+  node.changedFacts = { wireVersion: WIRE.newest }
+  // At a whole second, the first free expiry for a piece would be this one.
+  node.expiryOf = async () => NOW_MS + 120_001
+  const headers = { 'idempotency-key': randomUUID() }
+  for (let attempt = 0; attempt < 2; attempt++) {
+    expect((await ask('/a', { body: BODY, headers })).text).toBe(LINE)
+    await reached('cancel')
+  }
+  expect(adapted.fileOf('got')).toBe(LINE)
 })
 
 it('delivers the whole body to a server that responds first, and gives up on one that does not read', async () => {

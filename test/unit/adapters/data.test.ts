@@ -50,7 +50,7 @@ describe('the key data', () => {
   it('moves the first contents out of the code, and holds in a deploy of a plain folder', async () => {
     const files = { 'bin/db': 'x', 'bin/db-wal': '', 'bin/db-shm': 'x', 'bin/my files/a': '' }
     const replaces = await prepare(await projectOf({ data: ['./bin/my files', 'bin/db'] }, files))
-    expect(replaces.args.slice(1, 5)).toEqual(['http', 'data=bin/db', 'data=bin/my files/', '--'])
+    expect(replaces.args.slice(1, 6)).toEqual(['http', 'data=bin/db', 'data=bin/my files/', 'hashkeys=true', '--'])
     const first = ['bin/hp-first-data/db', 'bin/hp-first-data/my files/a']
     expect(replaces.files.map(({ path }) => path)).toEqual(['bin/app.js', 'bin/hp-adapter.mjs', ...first])
     const next = await prepare(writeTree(await makeTempDir(), { 'app.js': '', db: 'y' }), { replaces })

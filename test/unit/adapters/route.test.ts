@@ -5,6 +5,7 @@ import { parseRequest } from '../../../src/adapters/http/message.ts'
 import type { AdapterOptions } from '../../../src/adapters/options.ts'
 import { decodeRequestBatch, encodeRequestBatch } from '../../../src/base/codec/request-batch.ts'
 import { createKeyPair, Signer, toHex } from '../../../src/base/crypto/index.ts'
+import { WIRE } from '../../../src/base/model/wire.ts'
 import { HttpCalls } from '../../../src/users/http/api/calls.ts'
 import { encodeSignedRead } from '../../../src/users/http/api/credentials.ts'
 import { idempotentSignerOf, parseRetryKey } from '../../../src/users/http/api/one-time.ts'
@@ -161,8 +162,26 @@ describe('the route to the http adapter', () => {
     expect((await ask('/a', { body: 'x' })).headers).toHaveProperty('idempotency-key')
   })
 
-  it('derives no signing key from a UUID, which the server gets and every validator therefore sees', async () => {
-    const { node, ask } = await startAdapted()
+  it('makes one request of all attempts with a UUID, which no validator sees', async () => {
+    const { node, ask } = await startAdapted({}, { hashkeys: true })
+    node.changedFacts = { wireVersion: WIRE.newest }
+    const key = '5d1f0c52-7a0e-4c8b-9f43-2b6e8a91d7c4'
+    for (const text of [key, key, `"${key.toUpperCase()}"`, randomUUID()])
+      await ask('/a', { body: 'x', headers: { 'Idempotency-Key': text } })
+    const [first, second] = node.submitted
+    expect([first?.user, second?.content]).toEqual([idempotentSignerOf(parseRetryKey(key)).publicKey, first?.content])
+    const given = node.submitted.map(({ content }) => /idempotency-key: (.*)/.exec(`${Buffer.from(content)}`)?.[1])
+    const hash = 'cd3bcbdd-1487-4f56-8079-dff5f26e0ae4'
+    expect(given).toEqual([hash, hash, `"${hash}"`, expect.not.stringContaining(hash)])
+  })
+
+  it.each([
+    ['for a program of an earlier release', {}, WIRE.newest],
+    ['if the project says so', { hashkeys: false }, WIRE.newest],
+    ['while nodes of an earlier release may serve', { hashkeys: true }, WIRE.hashedKeys - 1]
+  ])('passes a UUID on %s, and then derives no signing key from it', async (_, options, wireVersion) => {
+    const { node, ask } = await startAdapted({}, options)
+    node.changedFacts = { wireVersion }
     const key = randomUUID()
     await ask('/a', { body: 'x', headers: { 'Idempotency-Key': key } })
     expect(Buffer.from(node.submitted[0]?.content ?? []).toString()).toContain(`idempotency-key: ${key}`)

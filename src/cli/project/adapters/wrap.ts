@@ -106,7 +106,9 @@ export async function wrap(
   const paths = asked.length > 0 && { sandboxpaths: [...new Set(asked)] }
   const settings = toSettings({ ...values, ...paths, adapter: adapter.name, resident: true })
   const { nodepython: _, ...chosen } = adapter.options
-  const options = { ...chosen, ...(isNodePython && { nodepython: true }) }
+  // Nodes act on this option, and must not apply it to the programs of earlier releases.
+  const defaults = adapter.name === 'http' && { hashkeys: true }
+  const options = { ...defaults, ...chosen, ...(isNodePython && { nodepython: true }) }
   const args = [ADAPTER_FILE, ...toArguments({ ...adapter, options, words: [binary, ...command.args] })]
   const onProblem = (words: string): never => {
     throw new CliError(words)

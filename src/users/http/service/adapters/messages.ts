@@ -1,5 +1,6 @@
 /** Turns an HTTP request for an adapted server into a message for its adapter. See web-adapter.ts. */
 
+import { hash } from 'node:crypto'
 import { isFromCallers } from '../../../../adapters/http/headers.ts'
 import {
   encodeRequest,
@@ -44,6 +45,8 @@ export interface Call {
   exchange: Exchange
   options: Partial<AdapterOptions>
   credentials: Credentials | null
+  /** The caller's Idempotency-Key, if the node honours it. */
+  key: RetryKey | undefined
   /** The headers that say how the request has reached this node. */
   route: Header[]
 }
@@ -70,9 +73,9 @@ export const bodyOf = (call: Call): Promise<Buffer> => call.exchange.body({ isVe
 /** What the adapter would drop stays out of the ledger, such as the caller's address that a proxy has added. */
 export function toRequest(call: Call, method: string, body: Buffer): HttpRequest {
   const { exchange, options } = call
-  const without = findRetryKey(exchange)?.expiryMs && 'idempotency-key'
   const headers = pairUp(exchange.request.rawHeaders)
-    .filter((header) => isFromCallers(header, options.verbatim) && header[0] !== without)
+    .filter((header) => isFromCallers(header, options.verbatim))
+    .flatMap((header) => (header[0] === 'idempotency-key' ? keyForServer(call, header) : [header]))
     .filter(([name]) => name !== 'authorization' || exchange.integration === undefined)
     .filter(([name, value]) => !unpacks(call) || !isGzip({ [name]: value }))
   return { method, target: targetOf(exchange), headers, body }
@@ -86,11 +89,20 @@ export function toMessage(request: HttpRequest, own: Header[]): Buffer {
 }
 
 /**
- * Returns the Idempotency-Key if the node honours it. Only a dated key is kept from the server, which may need a UUID.
- * That UUID is then in the proposal, where a validator could sign as its one-time user. So it counts only with a token.
+ * Returns the Idempotency-Key if the node honours it. A validator that saw a UUID in a proposal could sign another message as
+ * its one-time user. So a UUID counts only with a token, or if the server takes a hash in its place.
  */
-export function findRetryKey(exchange: Exchange): RetryKey | undefined {
+export function findRetryKey(exchange: Exchange, takesHash: boolean): RetryKey | undefined {
   const text = exchange.header('idempotency-key')
   const key = text === undefined ? undefined : orElse(() => parseRetryKey(text), undefined)
-  return key?.expiryMs === null && exchange.integration === undefined ? undefined : key
+  return key?.expiryMs === null && exchange.integration === undefined && !takesHash ? undefined : key
+}
+
+/** A dated key is for the node alone. A UUID may be one that the server needs too, so its hash has the same form. */
+function keyForServer({ exchange, key }: Call, [name, value]: Header): Header[] {
+  if (key !== undefined && key.expiryMs !== null) return []
+  if (key === undefined || exchange.integration !== undefined) return [[name, value]]
+  const digits = hash('sha256', `hp-p2p/server-key/1 ${key.text}`)
+  const uuid = digits.replace(/^(.{8})(.{4}).(.{3}).(.{3})(.{12}).*/, '$1-$2-4$3-8$4-$5')
+  return [[name, value.startsWith('"') ? `"${uuid}"` : uuid]]
 }

@@ -26,7 +26,7 @@ import { readAnswerOf } from '../../api/answers.ts'
 import { checkSignature, chooseTime, encodeSignedRead, parseReadExpiry } from '../../api/credentials.ts'
 import { createRetryKey, parseRetryKey } from '../../api/one-time.ts'
 import { HttpError } from '../../errors.ts'
-import { type AdapterParts, type Call, findRetryKey, NOTHING, targetOf, toMessage, toRequest } from './messages.ts'
+import { type AdapterParts, type Call, NOTHING, targetOf, toMessage, toRequest } from './messages.ts'
 import { request } from './requests.ts'
 import { send, sendParts, sendResponse, toResponse } from './responses.ts'
 import { BUDGET, chooseCourse } from './writing-reads.ts'
@@ -60,7 +60,7 @@ export async function read(parts: AdapterParts, call: Call, body: Buffer): Promi
     exchange.shares.countUser(exchange.address, credentials.user)
   }
   const given = toRequest(call, method, body)
-  if (findRetryKey(exchange)?.text.endsWith(KEY_END)) return await finishRead(parts, call, given, REPEATED)
+  if (call.key?.text.endsWith(KEY_END)) return await finishRead(parts, call, given, REPEATED)
   const readPart = async (cursor: string, own = route): Promise<RequestAnswer | null> => {
     const message = toMessage(given, [...own, [PART, cursor]])
     // The library takes one line end off a read.
@@ -132,7 +132,7 @@ async function finishRead(parts: AdapterParts, call: Call, given: HttpRequest, f
   // A server that has restarted alone may differ once, and then all restart. Browsers do not repeat a void request, so
   // the node does. A caller's key must go on naming the one attempt.
   const running = submit().catch((error: unknown) => {
-    if (!isVoid(error) || action !== 'ledger' || findRetryKey(exchange) !== undefined) throw error
+    if (!isVoid(error) || action !== 'ledger' || call.key !== undefined) throw error
     charge(BUDGET.perVoid)
     return submit()
   })

@@ -7,7 +7,7 @@ import type { RequestOptions } from '../../api/calls.ts'
 import type { Credentials } from '../../api/credentials.ts'
 import { badRequest } from '../../errors.ts'
 import type { Exchange } from '../../exchange.ts'
-import { type AdapterParts, type Call, findRetryKey, readMessage, targetOf, toMessage, toRequest } from './messages.ts'
+import { type AdapterParts, type Call, readMessage, targetOf, toMessage, toRequest } from './messages.ts'
 import { fingerprintOfRequest } from './request-fingerprint.ts'
 
 const OWN_KEY_REMEDY =
@@ -19,8 +19,7 @@ export async function request(
   body: Buffer,
   options: RequestOptions = {}
 ): Promise<RequestAnswer | null> {
-  const { exchange, route } = call
-  const key = findRetryKey(exchange)
+  const { exchange, key, route } = call
   const message = toMessage(toRequest(call, exchange.method, body), route)
   const { answers } = await calls.request(exchange, message, {
     // The node's key would take the place of the application's, and so make another request.

@@ -5,7 +5,8 @@
  * Invariants:
  * - The server gets nothing before the last step, so it never sees a part of a body.
  * - All steps have one user. For a caller without a token, that is the one-time user of the request's key, who may run one
- *   batch for each expiry. The key's own expiry, a whole second, is kept for the last step, so that a retry runs it at most once.
+ *   batch for each expiry. The key's own expiry is kept for the last step, so that a retry runs it at most once. That is a
+ *   whole second, or for a UUID 1 ms past one (../undated-keys.ts).
  */
 import { createHash } from 'node:crypto'
 import { bodyBytesOf, MAXBODY_MAX } from '../../../../adapters/options.ts'
@@ -22,7 +23,6 @@ import {
   type AdapterParts,
   bodyOf,
   type Call,
-  findRetryKey,
   NOTHING,
   readMessage,
   toMessage,
@@ -80,7 +80,6 @@ export function sendUpload(parts: AdapterParts, call: Call): Promise<void> {
 class BodyUpload {
   private readonly parts: AdapterParts
   private readonly call: Call
-  readonly #callersKey: RetryKey | undefined
   /** The text from which the one-time user is derived. */
   readonly #keyText: string
   #lastExpiryMs = 0
@@ -88,8 +87,7 @@ class BodyUpload {
   constructor(parts: AdapterParts, call: Call) {
     this.parts = parts
     this.call = call
-    this.#callersKey = findRetryKey(call.exchange)
-    this.#keyText = (this.#callersKey ?? createRetryKey(parts.node.now(), false)).text
+    this.#keyText = (call.key ?? createRetryKey(parts.node.now(), false)).text
   }
 
   async run({ size, pieces }: FileBody): Promise<void> {
@@ -113,7 +111,7 @@ class BodyUpload {
       }
       const { answers } = await this.#end(sender.encodeEnd(head), hash.digest())
       // The answer may be that of an earlier attempt, which leaves this one's pieces unused. So does an error.
-      if (this.#callersKey !== undefined || answers[0]?.kind === 'error') sender.cancel()
+      if (this.call.key !== undefined || answers[0]?.kind === 'error') sender.cancel()
       await send(exchange, answers[0] ?? null)
     } catch (error) {
       sender.cancelAfter(error)
@@ -122,7 +120,7 @@ class BodyUpload {
   }
 
   #end(message: Uint8Array, fingerprint: Buffer): Promise<AnsweredBatch> {
-    const key = this.#callersKey
+    const { key } = this.call
     if (key !== undefined) return this.parts.calls.request(this.call.exchange, message, { key, fingerprint })
     // A server that has restarted alone may differ once. The pieces are still there, and the caller would have to send them all.
     return this.#submit(message, {}).catch((error: unknown) => {
@@ -166,7 +164,7 @@ class BodyUpload {
     const key = createRetryKey(nowMs, false)
     if (this.call.exchange.integration !== undefined) return key
     this.#lastExpiryMs = Math.max(this.#lastExpiryMs + 1, Number(key.expiryMs) + (nowMs % 1000))
-    if (this.#lastExpiryMs % 1000 === 0) this.#lastExpiryMs++
+    while (this.#lastExpiryMs % 1000 <= 1) this.#lastExpiryMs++
     return { ...key, text: this.#keyText, expiryMs: this.#lastExpiryMs }
   }
 }

@@ -14,6 +14,7 @@
 import { OVER_TLS } from '../../../../adapters/http/headers.ts'
 import { isSafe } from '../../../../adapters/http/message.ts'
 import { isMeantToRead } from '../../../../adapters/http/writing-paths.ts'
+import { WIRE } from '../../../../base/model/wire.ts'
 import { parseCredentials } from '../../api/credentials.ts'
 import { hasBody } from '../../body.ts'
 import type { HttpFallback } from '../../types.ts'
@@ -29,7 +30,8 @@ export function createAdapterFallback(parts: AdapterParts): HttpFallback {
     if (options === null) return false
     const credentials = parseCredentials((name) => exchange.header(name))
     const route = [...(exchange.isOverTls ? [OVER_TLS] : []), ...parts.nameCaller(exchange.address)]
-    const call = { exchange, options, credentials, route }
+    const takesHash = options.hashkeys === true && parts.node.facts().wireVersion >= WIRE.hashedKeys
+    const call = { exchange, options, credentials, key: findRetryKey(exchange, takesHash), route }
     await serve(parts, call).catch((error: unknown) => {
       throw explainLimit(error, call)
     })
@@ -51,12 +53,12 @@ const ignoresBody = (call: Call): boolean =>
   ['GET', 'HEAD', 'OPTIONS', 'TRACE'].includes(call.exchange.method) &&
   (unpacks(call) || !hasBody(call.exchange.request))
 
-function isRead({ exchange, options, credentials }: Call): boolean {
+function isRead({ exchange, options, credentials, key }: Call): boolean {
   const { method } = exchange
   if (isSafe(method)) return true
   if (!isMeantToRead(options.reads, { method, target: targetOf(exchange) })) return false
   // A signed batch has its expiry inside.
   if (credentials !== null) return exchange.header('hp-expiry') !== undefined
   // A retry must get the recorded response. A read would see the first attempt's write, and might answer otherwise.
-  return findRetryKey(exchange) === undefined
+  return key === undefined
 }
