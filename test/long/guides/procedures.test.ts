@@ -162,8 +162,8 @@ describe("the manual's procedures under load, with four validators", { timeout: 
     })
   })
 
-  it('a validator that has lost all of hist/ is replaced, and the old key is removed first', async () => {
-    new Section('Recovery').says('[replace the validator](operation.md#replace-a-validator)')
+  it('a validator that is lost without a backup is replaced, and the old key is removed first', async () => {
+    new Section('Backup').says('If you have no backup, [replace the validator](operation.md#replace-a-validator)')
     new Section('Replace a validator').says('If the old validator is gone, remove it first.')
     await net.underLoad(async () => {
       await d.kill()
