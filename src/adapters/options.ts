@@ -116,10 +116,7 @@ export const OPTIONS = {
    * server starts only if the choice is clear.
    */
   port: { ...between(1, 65_535), adapter: 'http' },
-  /**
-   * The MiB that a request's body may have if it exceeds a node's `pubmaxsize`. Every such body stays in the ledgers, even
-   * if the server refuses it, so anybody who can reach a node can fill the disks faster.
-   */
+  /** The MiB that a request's body may have if it exceeds a node's `pubmaxsize`. */
   maxbody: { ...between(1, MAXBODY_MAX), adapter: 'http' },
   /**
    * Adds the first 4 KiB of standard error to the answer, and the last words on both streams to the error of a command that
