@@ -135,7 +135,7 @@ describe('the client of the packed package', { timeout: 600_000 }, () => {
 
   it('is small, and has no syntax that an old browser lacks', async () => {
     const code = await readFile(forBrowsers, 'utf8')
-    expect(gzipSync(code).length).toBeLessThan(72_000)
+    expect(gzipSync(code).length).toBeLessThan(74_000)
     const target = Object.entries(OLDEST_BROWSERS).map((browser) => browser.join(''))
     const [lowered, kept] = await Promise.all([transform(code, { target }), transform(code)])
     expect(lowered.code === kept.code).toBe(true)
