@@ -91,6 +91,8 @@ it(
     const isNewest = async () => wireOf((await adminRequest(nodes[0], '/v1/config')).agreed) === WIRE.newest
     await waitUntil('the newest wire version', isNewest)
     expect(await post(network, ...paths, '/later')).toEqual(oldAdapter)
+    const stopped = { code: 1, stderr: expect.stringContaining('"hashkeys": false') }
+    expect(await callCli(['deploy', ...nodes, project])).toMatchObject(stopped)
     expect(await callCli(['deploy', ...nodes, project, '--accept-defaults', '--wait', '200'])).toMatchObject({
       code: 0
     })

@@ -125,7 +125,7 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
       'a hash covers the command too: --binary, --binargs and --adapter apply only with a file or folder'
     )
   const secretKeys = known === null ? await readSecretKeys(dirs) : []
-  const destination = { dir, inForce: { hash: inForce, files: current.files }, lacksWorld }
+  const destination = { dir, inForce: { hash: inForce, files: current.files }, lacksWorld, wireVersion }
   const { hash, trial } = await untilSignal((signal) =>
     inWorkFolder('deploy', async (workDir) => {
       const target =
@@ -248,6 +248,7 @@ async function readSecretKeys(dirs: string[]): Promise<Uint8Array[]> {
 /** What a deploy knows of the node that it asks. */
 interface Destination extends Network {
   inForce: { hash: Hash; files: ProgramView['files'] }
+  wireVersion: number
 }
 
 /** The first digits do for a program that has been in force, or that waits for approvals. A file of that name wins. */
@@ -310,5 +311,5 @@ async function prepare(
     await refuseNewerFormat(dir)
     await new ProgramStore(dir).add(manifest, (root) => copyFiles(manifest.files, sourceOf, root))
   }
-  return { hash: manifestHash(manifest), program: manifest, ownArgs: built.manifest.args, store, wantsSignedOnly }
+  return { hash: manifestHash(manifest), program: manifest, ownArgs: added.ownArgs, store, wantsSignedOnly }
 }

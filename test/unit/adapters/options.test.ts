@@ -1,6 +1,7 @@
 /** The table of the adapters' options: how they travel as arguments, and what a deploy adds. */
 import { describe, expect, it } from 'vitest'
 import { parseArguments, toArguments } from '../../../src/adapters/arguments.ts'
+import { WIRE } from '../../../src/base/model/wire.ts'
 import { makeTempDir } from '../../helpers/cluster.ts'
 import { deployOver } from '../../helpers/deploy-over.ts'
 import { writeTree } from '../../helpers/trees.ts'
@@ -61,6 +62,15 @@ describe('a deploy', () => {
   it('passes nothing on from the program in force', async () => {
     const old = { release: 12, options: { home: false }, unknown: ['keeplocks=true'], words: ['other'] }
     expect(await deployOver(old, { options: { times: false } })).toEqual({ options: { times: false }, notes: [] })
+  })
+
+  it('leaves no hashing of keys to begin when the wire version rises', async () => {
+    const options = { hashkeys: true, times: false }
+    expect(await deployOver({}, { options })).toEqual({ options, notes: [] })
+    expect(await deployOver({}, { options }, { wireVersion: WIRE.hashedKeys - 1 })).toEqual({
+      options: { times: false },
+      notes: [expect.stringContaining('Idempotency-Key unchanged')]
+    })
   })
 
   it.each(['http', 'stdio'] as const)(

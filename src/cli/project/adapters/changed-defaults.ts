@@ -141,6 +141,13 @@ const CHANGES: Change[] = [
     adapter: 'http'
   },
   { ...ofSwitch('entropy', 12, "libgcrypt and C++'s random_device get agreed bytes"), adapter: 'http' },
+  {
+    // The arguments do not tell whether `true` is the project's choice (wrap.ts). The risk is the same.
+    adapter: 'http',
+    isFormer: (program) => program.options.hashkeys !== true,
+    describe: () =>
+      `The server gets a hash of a UUID in Idempotency-Key. If it honours such keys itself, a request from before this deploy runs TWICE when it is retried afterwards. ${keepBy('hashkeys', false)}`
+  },
   { ...STDOUT, adapter: 'stdio', describe: (options, old) => (options.stderr ? STDOUT.describe(options, old) : null) },
   {
     // A server has always got its times from a deploy (times-rule.ts).
