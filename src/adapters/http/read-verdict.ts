@@ -24,6 +24,8 @@ export interface ReadFacts {
   changes: Change[]
   /** The files that have got a new time, by which a server may keep a session alive. */
   touched?: Change[]
+  /** Its method is one of `WITHOUT_PAGE`. That keeps no session alive, so what it touches does not count. */
+  lacksPage?: boolean
   /** What it has written beside the code, outside of `data`. A ledger answers that with an error that names the path. */
   stray: string | null
   status: number
@@ -46,7 +48,8 @@ export function judgeRead(facts: ReadFacts, disposable: readonly string[]): Read
   const strays = facts.stray === null ? [] : [facts.stray]
   const written = [...strays, ...facts.changes.filter((_, at) => entries[at] === undefined).map(nameOf)]
   const hasWritten = written.length > 0 || (facts.hasReadOnlyFiles && facts.status >= 500)
-  const touched = (facts.touched ?? []).filter((change) => findEntry(disposable, change) === undefined).map(nameOf)
+  const dated = facts.lacksPage ? [] : (facts.touched ?? [])
+  const touched = dated.filter((change) => findEntry(disposable, change) === undefined).map(nameOf)
   const mayHaveWritten = hasWritten || ((facts.isBusy || touched.length > 0) && !facts.isLarge)
   if (mayHaveWritten && !facts.isExcepted)
     return { needsLedger: true, written: [...new Set([...written, ...touched])], isInDoubt: !hasWritten }

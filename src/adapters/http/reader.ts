@@ -269,6 +269,7 @@ export class ReadServer {
     const facts: ReadFacts & Findings = {
       ...(await this.#scan(server, isBusy, request.method === 'POST')),
       status: response.status,
+      lacksPage: WITHOUT_PAGE.includes(request.method),
       isExcepted,
       isLarge: header !== null,
       hasReadOnlyFiles: this.#copy.links.size > 0

@@ -124,6 +124,8 @@ describe('the files of an adapted server', { ...NEEDS_TRACER, timeout: 300_000 }
     const touch = (path: string) => `GET /${encodeURIComponent(`fs.utimesSync("${path}", new Date(), new Date())`)}`
     const marksOf = async (request: string) => readMarks(parseResponse(Buffer.from(await read(request))))
     expect(await marksOf(touch('lock'))).toMatchObject({ cause: null })
+    for (const method of ['HEAD', 'OPTIONS'])
+      expect(await marksOf(touch('session').replace('GET', method))).toMatchObject({ cause: null })
     // A caller who can have no ledger gets the read's own answer.
     const marks = await marksOf(touch('session'))
     expect(marks).toMatchObject({ cause: 'state', written: ['state/session'], hasAnswer: true })
