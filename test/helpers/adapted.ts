@@ -13,7 +13,6 @@ import { prepareProgram } from '../../src/cli/project/prepare.ts'
 import { createContractDir, loadConfig } from '../../src/config/index.ts'
 import type { Execution } from '../../src/contract/index.ts'
 import { createRunner } from '../../src/engine/run/runner.ts'
-import { Refusal } from '../../src/sdk/contract.ts'
 import { Replica, roomOfReader } from '../../src/storage/state/index.ts'
 import { makeTempDir } from './cluster.ts'
 import { findSandboxKeys } from './sandbox-lack.ts'
@@ -91,12 +90,6 @@ export async function openAdapted(json: object, files: Tree, keys: object = {}, 
 
   const fileOf = (path: string): string => readFileSync(join(dir, 'state', path), 'latin1')
   return { dir, node, send, read, fileOf }
-}
-
-/** The response in the error of a request that the http adapter has undone or not run. */
-export function responseOfRefusal(error: unknown): Buffer {
-  if (error instanceof Refusal) return Buffer.from(error.message)
-  throw error
 }
 
 /** The status and the body of an HTTP answer. */

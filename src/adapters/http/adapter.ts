@@ -28,7 +28,7 @@ import {
   WRITES
 } from './message.ts'
 import { ReadServer } from './reader.ts'
-import { ownResponse, refusalOf } from './responses.ts'
+import { ownResponse, refuse } from './responses.ts'
 import { LedgerServer } from './writer.ts'
 import { isMeantToRead, isWritingPath } from './writing-paths.ts'
 
@@ -118,7 +118,7 @@ export class HttpAdapter {
       )
     this.#budget ??= new LedgerBudget(requests)
     const refusal = this.#budget.admit(user)
-    if (refusal !== null) throw refusalOf(503, refusal, ['retry-after', '1'])
+    if (refusal !== null) return toAnswer(refuse(503, refusal, ['retry-after', '1']))
     const late = headerOf(given.headers, SAVES_LATE[0]) === undefined ? [] : [SAVES_LATE]
     const request = requestWith(['hp-request', String(this.#budget.requests)], ...late)
     const visitor = this.#visitor && (await this.#visitor)

@@ -3,6 +3,7 @@
  * error response.
  */
 import { Refusal } from '../../sdk/contract.ts'
+import { running } from '../../sdk/node/ledger-secrets.ts'
 import { measureOutput, roomForAnswer } from '../budget.ts'
 import type { Miss, Received } from './exchange.ts'
 import { agreeableHeaders, headerOf, hostOf } from './headers.ts'
@@ -23,11 +24,16 @@ export function ownResponse(status: number, text: string, ...headers: Header[]):
 }
 
 /**
- * The error for a request of a ledger that has had no effect. Clients and receipts would take any other answer for a success.
- * Its text is the response that a node sends to a caller over HTTP.
+ * Ends a request of a ledger that has had no effect. Clients and receipts would take any answer but an error for a success.
+ * Below wire version 11, it returns the response, because a node of release 0.13 would turn the error into a 422.
+ *
+ * @throws Refusal whose text is the response that a node sends to a caller over HTTP
  */
-export const refusalOf = (status: number, text: string, ...headers: Header[]): Refusal =>
-  new Refusal(ownResponse(status, text, ...headers).toString())
+export function refuse(status: number, text: string, ...headers: Header[]): Buffer {
+  const response = ownResponse(status, text, ...headers)
+  if (running.facts?.httpRefusals === 1) throw new Refusal(response.toString())
+  return response
+}
 
 export function describeMiss(miss: Miss, timeout: number): [status: number, text: string] {
   if (miss === 'time') return [504, `the server took more than ${timeout} s`]

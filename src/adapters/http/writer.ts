@@ -34,7 +34,7 @@ import { LateWrites, STAYS_BUSY } from './late-writes.ts'
 import { type HttpRequest, parseResponse } from './message.ts'
 import { NormalisedFiles } from './normalised-files.ts'
 import { ProfilingRun } from './profiling-run.ts'
-import { describeMiss, refusalOf, toMessage } from './responses.ts'
+import { describeMiss, refuse, toMessage } from './responses.ts'
 import { type Run, runOnNode } from './runs.ts'
 import { StartFailure, WebServer } from './server.ts'
 import { findFreePort } from './shared-loopback.ts'
@@ -122,7 +122,7 @@ export class LedgerServer {
       : runOnNode(this.#late, this.#changes)
   }
 
-  /** @throws Refusal if the request has had no effect */
+  /** @throws Refusal as `refuse` does, if the request has had no effect */
   async serve(request: HttpRequest, user: string, budget: LedgerBudget): Promise<Buffer> {
     await this.#beginLedger()
     const unsaved = this.#late.admit()
@@ -139,9 +139,9 @@ export class LedgerServer {
     const { kind, status, text } = result
     if (kind !== 'start' || this.#startFailure === null) console.error(`[adapter] ${text}`)
     if (kind === 'time') budget.noteTimeout(user)
-    if (kind !== 'start') throw refusalOf(status, `${text}; the request had no effect`)
+    if (kind !== 'start') return refuse(status, `${text}; the request had no effect`)
     this.#startFailure = text
-    throw refusalOf(status, text)
+    return refuse(status, text)
   }
 
   /** Starts the server without a request. Many servers migrate their data then, and one that cannot must fail its trial. */

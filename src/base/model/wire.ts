@@ -76,6 +76,8 @@ const RULES_OF_HISTORY = {
   fileTimes: 10,
   /** Every output list has a salt, and not only one with signed requests or private events. */
   saltedOutputs: 11,
+  /** The http adapter answers a request that has had no effect with an error. */
+  httpRefusals: 11,
   /** The config may hold `patchSalt`. */
   hiddenPatch: 11
 } as const

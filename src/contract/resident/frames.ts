@@ -34,13 +34,14 @@ const isFounding = ({ seq, config, isYoung }: Execution): boolean =>
 
 /** The frames that start an execution, and each of its following reads. */
 export function encodeExecution(execution: Execution, pubkey: PublicKey, isRead: boolean, budgeted?: object): Buffer {
-  const { lcl, unl, timeMs, secret, stateRoot = lcl } = execution
+  const { config, lcl, unl, timeMs, secret, stateRoot = lcl } = execution
   const ofKind = isRead
     ? { readonly: true, state: stateRoot, changed: execution.changed }
     : { secret, timems: secret && timeMs, founding: secret && isFounding(execution) ? 1 : undefined, writes: true }
   const facts = {
     events: takesEvents(execution, isRead) || undefined,
     undone: budgeted && !isRead ? (execution.undone ?? []) : undefined,
+    httpRefusals: !isRead && secret && config && wireOf(config) >= WIRE.httpRefusals ? 1 : undefined,
     idleFailed: execution.idleFailed && 1,
     lcl,
     order: execution.order,

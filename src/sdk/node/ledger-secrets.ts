@@ -11,6 +11,7 @@ export const running: {
     secret?: string
     timems?: number
     founding?: 1
+    httpRefusals?: 1
   }
   /** Once an adapter is told to end: the time of the ledger for which that happens. */
   farewellMs?: number

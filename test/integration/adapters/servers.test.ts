@@ -8,7 +8,6 @@ import { LedgerServer } from '../../../src/adapters/http/writer.ts'
 import { DEFAULT_OPTIONS } from '../../../src/adapters/options.ts'
 import { retries } from '../../../src/adapters/undo-request.ts'
 import { readGeneration } from '../../../src/adapters/wal.ts'
-import { responseOfRefusal } from '../../helpers/adapted.ts'
 import { makeTempDir } from '../../helpers/cluster.ts'
 import { NEEDS_PYTHON } from '../../helpers/needs.ts'
 
@@ -41,8 +40,7 @@ async function open(words = SERVER) {
     headers: [['host', 'a']] as [string, string][]
   })
   const shown = (message: Buffer) => ({ ...parseResponse(message), text: String(parseResponse(message).body) })
-  const ask = async (text: string) =>
-    shown(await writer.serve(requestOf(text), 'ann', new LedgerBudget(9)).catch(responseOfRefusal))
+  const ask = async (text: string) => shown(await writer.serve(requestOf(text), 'ann', new LedgerBudget(9)))
   const read = async (text: string, ledger: string): Promise<ReturnType<typeof shown>> => {
     const response = shown(await reader.serve(requestOf(text), ledger))
     return response.headers.some(([, value]) => value === STARTING[1]) ? await read(text, ledger) : response

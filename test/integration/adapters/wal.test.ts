@@ -14,7 +14,6 @@ import {
   readCommitted,
   UnreadableLog
 } from '../../../src/adapters/wal.ts'
-import { responseOfRefusal } from '../../helpers/adapted.ts'
 import { makeTempDir } from '../../helpers/cluster.ts'
 import { NEEDS_PYTHON } from '../../helpers/needs.ts'
 
@@ -139,7 +138,7 @@ describe('an answered commit without checksums', NEEDS_PYTHON, () => {
     onTestFinished(() => server.stop().finally(() => log.mockRestore()))
     const ask = async (word: string) => {
       const request = parseRequest(Buffer.from(`POST /${word}`))
-      const response = await server.serve(request, word, new LedgerBudget(9)).catch(responseOfRefusal)
+      const response = await server.serve(request, word, new LedgerBudget(9))
       const { status, body } = parseResponse(response)
       return status === 200 ? String(body) : status
     }
