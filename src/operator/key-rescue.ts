@@ -4,12 +4,9 @@
  * - A copy goes only to the file system on which the key's file lay at the start.
  * - It goes only into cfg/ or hist/, which the sandbox hides, and only while that is the folder of the start.
  * - No file is replaced, and the copy is deleted when the original is back.
- * - A script may delete `seckeyfile` after the start. So that is saved only at a stop, and if possible under its own
- *   name, which the sandbox hides too. That needs the folder of the start, so the file's volume is still mounted.
  */
 import fs from 'node:fs'
-import { dirname, join } from 'node:path'
-import { toHex } from '../base/crypto/index.ts'
+import { join } from 'node:path'
 import { withFd } from '../base/util/files.ts'
 import { messageOf, orElse } from '../base/util/thrown.ts'
 import { contractPaths, keyFieldsOf } from '../config/index.ts'
@@ -28,17 +25,6 @@ interface Place {
 
 const placeOf = (path: string): Place | null => orElse(() => fs.statSync(path, { bigint: true }), null)
 
-function isAsAtStart({ path, atStart }: { path: string; atStart: Place | null }): boolean {
-  const now = placeOf(path)
-  return now !== null && now.dev === atStart?.dev && now.ino === atStart.ino
-}
-
-/** Finds where a key file really lies, because it may be a link. */
-function locate(keyFile: string) {
-  const path = orElse(() => fs.realpathSync(keyFile), keyFile)
-  return { path, folder: { path: dirname(path), atStart: placeOf(dirname(path)) } }
-}
-
 export function rescueKeys({ config, integrations, lifecycle, log }: View): void {
   const paths = contractPaths(config.dir)
   const folders = [paths.cfg, paths.hist].map((path) => ({ path, atStart: placeOf(path) }))
@@ -47,13 +33,14 @@ export function rescueKeys({ config, integrations, lifecycle, log }: View): void
     // The first integration creates its file.
     integrations: (placeOf(paths.integrations) ?? placeOf(paths.cfg))?.dev
   }
-  const keyFile = config.keyFile === undefined ? null : locate(config.keyFile)
   const copies = new Map<KeyKind, string>()
   const failed = new Set<KeyKind>()
 
   function findFolder(kind: KeyKind): string {
-    const folder = folders.find((each) => each.atStart?.dev === devices[kind] && isAsAtStart(each))
-    if (folder !== undefined) return folder.path
+    for (const { path, atStart } of folders) {
+      const now = placeOf(path)
+      if (now !== null && now.dev === devices[kind] && now.dev === atStart?.dev && now.ino === atStart.ino) return path
+    }
     throw new Error('they lay on another volume, and are written nowhere else')
   }
 
@@ -62,23 +49,13 @@ export function rescueKeys({ config, integrations, lifecycle, log }: View): void
     const path = join(folder, `rescued-${Date.now()}-${NAMES[kind]}`)
     const settings = { ...config.settings, ...keyFieldsOf(config.keys) }
     writeNew(path, kind === 'node' ? `${JSON.stringify(settings, null, 2)}\n` : (integrations.format() ?? ''))
+    withFd(fs.openSync(folder, 'r'), fs.fsyncSync)
     copies.set(kind, path)
     log.warn(`the keys that no file has any more are saved in ${path}: see "A lost key" in docs/recovery.md`)
   }
 
-  /** Returns false if that is not safe, or fails. */
-  function putKeyFileBack(): boolean {
-    if (keyFile === null || !isAsAtStart(keyFile.folder)) return false
-    return orElse(() => {
-      writeNew(keyFile.path, `${toHex(config.keys.secretKey)}\n`)
-      log.warn(`${keyFile.path} was gone, and is written again, because this node may have had the only copy`)
-      return true
-    }, false)
-  }
-
-  function poll(isStopping = false): void {
+  function poll(): void {
     const unsaved = findUnsavedKeys(config, integrations.list())
-    if (isStopping && keyFile !== null && unsaved.node === 'unclear') unsaved.node = putKeyFileBack() ? 'saved' : 'lost'
     for (const kind of ['node', 'integrations'] as const) {
       const copy = copies.get(kind)
       try {
@@ -98,7 +75,7 @@ export function rescueKeys({ config, integrations, lifecycle, log }: View): void
   const timer = setInterval(poll, POLL_MS).unref()
   lifecycle.onStop('key rescue', () => {
     clearInterval(timer)
-    poll(true)
+    poll()
   })
 }
 
@@ -113,5 +90,4 @@ function writeNew(path: string, text: string): void {
       throw error
     }
   })
-  withFd(fs.openSync(dirname(path), 'r'), fs.fsyncSync)
 }

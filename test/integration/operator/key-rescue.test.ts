@@ -1,5 +1,4 @@
 import fs from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { expect, it, onTestFinished, vi } from 'vitest'
@@ -9,7 +8,6 @@ import { Lifecycle } from '../../../src/engine/lifecycle/lifecycle.ts'
 import { rescueKeys } from '../../../src/operator/key-rescue.ts'
 import { IntegrationStore } from '../../../src/users/integrations/store.ts'
 import { makeTempDir } from '../../helpers/cluster.ts'
-import { needs } from '../../helpers/needs.ts'
 
 const log = pino({ level: 'silent' })
 
@@ -66,45 +64,15 @@ it('writes nothing into the empty mount points that closed volumes leave', async
   expect([...findHolders(key), ...findHolders(seed)]).toEqual([])
 })
 
-/** Starts a node whose `seckeyfile` lies in a folder outside its directory. */
-async function startWithKeyFile(base?: string) {
-  const [keys, vault] = [createKeyPair(), fs.mkdtempSync(join(base ?? (await makeTempDir()), 'vault-'))]
-  onTestFinished(() => fs.rmSync(vault, { recursive: true, force: true }))
-  const seckeyfile = join(vault, 'key')
-  const started = await start(({ config }) => {
+it('does not save a key whose own file a script has deleted after the start', async () => {
+  const keys = createKeyPair()
+  const { paths, lifecycle, findHolders, key } = await start(({ cfg, config }) => {
     const { seckey: _, ...others } = JSON.parse(fs.readFileSync(config, 'utf8'))
-    fs.writeFileSync(seckeyfile, toHex(keys.secretKey))
-    fs.writeFileSync(config, JSON.stringify({ ...others, pubkey: keys.publicKey, seckeyfile }))
+    fs.writeFileSync(join(cfg, 'key'), toHex(keys.secretKey))
+    fs.writeFileSync(config, JSON.stringify({ ...others, pubkey: keys.publicKey, seckeyfile: 'cfg/key' }))
   })
-  return { ...started, vault, seckeyfile }
-}
-
-it('puts a deleted key file back at the stop, and no sooner', async () => {
-  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
-  onTestFinished(() => void vi.useRealTimers())
-  const { paths, lifecycle, findHolders, key, seckeyfile } = await startWithKeyFile()
-  fs.rmSync(seckeyfile)
-  vi.advanceTimersByTime(60_000)
-  expect(fs.existsSync(seckeyfile)).toBe(false)
+  fs.rmSync(join(paths.cfg, 'key'))
+  fs.rmSync(paths.config)
   await lifecycle.stop()
-  expect(toHex((await loadConfig(paths.dir, { checkFiles: false })).keys.secretKey)).toBe(key)
-  expect([fs.statSync(seckeyfile).mode & 0o777, findHolders(key)]).toEqual([0o600, []])
-})
-
-it('saves the key in cfg/ if its folder on the same file system is gone', async () => {
-  const { lifecycle, findHolders, key, vault } = await startWithKeyFile()
-  fs.rmSync(vault, { recursive: true })
-  await lifecycle.stop()
-  expect(findHolders(key)).toEqual([expect.stringMatching(/^cfg\/rescued-/)])
-})
-
-const HAS_OTHER_VOLUME = fs.existsSync('/dev/shm') && fs.statSync('/dev/shm').dev !== fs.statSync(tmpdir()).dev
-
-it('writes a key of a closed volume nowhere', needs('a second file system', HAS_OTHER_VOLUME), async () => {
-  const { lifecycle, findHolders, key, vault } = await startWithKeyFile('/dev/shm')
-  onTestFinished(() => fs.rmSync(`${vault}.closed`, { recursive: true }))
-  fs.renameSync(vault, `${vault}.closed`)
-  fs.mkdirSync(vault)
-  await lifecycle.stop()
-  expect([...fs.readdirSync(vault), ...findHolders(key)]).toEqual([])
+  expect(findHolders(key)).toEqual([])
 })
