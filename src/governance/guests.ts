@@ -71,8 +71,8 @@ export interface GuestsOptions {
   chain: Pick<AgreedChain, 'isValidator'>
   /** This node has `restrict`. An open node only hands out its own list. */
   isClosed: boolean
-  /** Is called when a peer asks for this node's list, as closed nodes do. */
-  onAsked?: () => void
+  /** Is called when a peer asks for this node's list, as closed nodes do. `askBack` fetches that peer's. */
+  onAsked?: (peer: PublicKey, askBack: () => Promise<Answer>) => void
   signal: AbortSignal
   log: Logger
 }
@@ -117,7 +117,7 @@ export class Guests implements LedgerListener {
     })
     await network.handle(JOIN_SERVICES.guests, 1, LIMITS, async (_, from) => {
       this.#askers.set(from, performance.now())
-      this.#options.onAsked?.()
+      this.#options.onAsked?.(from, () => askForGuests(network, from, signal))
       return encodeGuestList({ ...(await this.#describeOwn()), isClosed })
     })
     await introductions.serve()

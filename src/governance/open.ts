@@ -7,7 +7,7 @@ import { Approvals } from './approvals.ts'
 import { openPrograms } from './deploy/index.ts'
 import type { Programs } from './deploy/programs.ts'
 import { Trials } from './deploy/trials.ts'
-import { Guests } from './guests.ts'
+import { Guests, type GuestsOptions } from './guests.ts'
 import { Invitations } from './invitations.ts'
 import { GuestLists } from './join/guest-lists.ts'
 import { HeldGuests } from './join/held-guests.ts'
@@ -33,9 +33,9 @@ export async function openMembership({ config, publicKey, ledgers, chain, lifecy
   const wire = new WireUpgrade(chain, publicKey, log)
   const lists = await GuestLists.open({ self: publicKey, ledgers, chain }, approvals.additions)
   const heldGuests = await HeldGuests.open({ ledgers, chain, observers: config.network.observers })
-  const onAsked = () => lifecycle.watch(restoredOpen.check())
+  const onAsked: GuestsOptions['onAsked'] = (peer, askBack) =>
+    lifecycle.watch(restoredOpen.check(peer, chain.agreed.unl, askBack))
   const guests = new Guests({ lists, held: heldGuests, chain, isClosed, onAsked, signal, log })
-  restoredOpen.closedValidators = () => guests.closedValidators
   return { joinedId, approvals, wire, guests, heldGuests, restoredOpen }
 }
 

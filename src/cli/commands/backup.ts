@@ -269,7 +269,7 @@ async function runRestore(
   for (const { cause, remedy } of describeHolds(dir, report.holds)) printNote(`note: ${cause}. Later, ${remedy}`)
   if (!(await loadConfig(report.dir, { checkFiles: false })).network.restrict)
     printNote(
-      'This node admits everybody, and stops if it meets a closed validator. If the network was closed since the backup, set "restrict": true in hp.cfg before you start it.'
+      'This node admits everybody. If the network was closed since the backup, set "restrict": true in hp.cfg before you start it.'
     )
   await printNextStep(file, dir, report)
 }

@@ -166,7 +166,7 @@ it('gives a validator that joins, is restored and recovers alone only the advice
 })
 
 it('does not bring a node back open into a network that was closed after its backup', async () => {
-  const cluster = await Cluster.start({ nodes: 2, contract: 'counter' })
+  const cluster = await Cluster.start({ nodes: 3, contract: 'counter' })
   const node = cluster.node(1)
   await backUp(node)
   await cluster.stopAll()
@@ -176,7 +176,7 @@ it('does not bring a node back open into a network that was closed after its bac
   await cluster.waitUntil('its stop', () => !node.isRunning)
   expect(node.tail()).toContain('a backup that admits everybody')
   // A supervisor starts it again, perhaps while no closed validator is in reach.
-  await cluster.node(0).stop()
+  await cluster.stopAll()
   await node.start()
   expect(await node.exited).toBe('exit code 1')
   await editConfig(node.dir, { restrict: true })
