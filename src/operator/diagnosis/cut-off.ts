@@ -26,8 +26,11 @@ const KEPT_MS = 100
 
 type View = Parameters<typeof findStandstill>[0] & TopologyView & Pick<NodeView, 'ledgers'>
 
+/** Each validator's first claim to a ledger that this node lacks. It outlasts the connection, which a liar can renew. */
+type Claims = Map<PublicKey, { seq: number; sinceMs: number }>
+
 /** True until this node has stored the ledgers that closed while it was stopped or out of touch. */
-function lacksEarlierLedgers(node: View): boolean {
+function lacksEarlierLedgers(node: View, claims: Claims): boolean {
   const { network, ledgers, engine } = node
   const { seq } = ledgers.tip()
   const isAhead = (peer: PublicKey): boolean => (network.peer(peer).helloSeq ?? 0) > seq
@@ -45,7 +48,11 @@ function lacksEarlierLedgers(node: View): boolean {
   // This machine's clock may be slow, so times alone do not outweigh the claims of all validators.
   if (reached === 0) return true
   const { timeMs } = ledgers.tipLink().header
-  return ahead.some((peer) => timeMs <= (network.peer(peer).connectedSince ?? timeMs))
+  for (const peer of ahead) {
+    const { helloSeq = 0, connectedSince } = network.peer(peer)
+    if ((claims.get(peer)?.seq ?? 0) <= seq) claims.set(peer, { seq: helloSeq, sinceMs: connectedSince ?? timeMs })
+  }
+  return ahead.some((peer) => timeMs <= (claims.get(peer)?.sinceMs ?? timeMs))
 }
 
 /** True while the network waits for its operators after a restore, so that some node may yet bring a newer backup. */
@@ -63,11 +70,12 @@ function awaitsNewerBackups(node: View): boolean {
 }
 
 /** Returns why the node counts as cut off, or null. */
-function explainCutOff(node: View, ledgerAgeMs: number): string | null {
+function explainCutOff(node: View, claims: Claims, ledgerAgeMs: number): string | null {
   const { chain, engine } = node
   if (engine.status.isAbandoned) return 'this node is on a branch that its network has abandoned'
   const hasPaused = engine.status.isCatchingUp && ledgerAgeMs > chain.agreed.roundtimeMs + MARGIN_MS
-  if (hasPaused || lacksEarlierLedgers(node)) return 'this node is still fetching the ledgers that it has missed'
+  if (hasPaused || lacksEarlierLedgers(node, claims))
+    return 'this node is still fetching the ledgers that it has missed'
   // The count spares most reads the map of the network.
   if (validatorsPresent(node) < quorumNeeded(node) && !reachesQuorum(node))
     return 'this node is in touch with fewer validators than a ledger needs'
@@ -79,6 +87,7 @@ function explainCutOff(node: View, ledgerAgeMs: number): string | null {
 
 export class CutOffWatch {
   readonly #node: View
+  readonly #claims: Claims = new Map()
   #kept: { verdict: CutOff | null; untilMs: number } | null = null
 
   constructor(node: View) {
@@ -102,7 +111,7 @@ export class CutOffWatch {
     const { seq, timeMs } = engine.status.tip
     // The genesis has no time, and a ledger's time may be ahead of this machine's clock.
     const ageMs = Math.round(Math.max(engine.status.silenceMs, seq === 0 ? 0 : clock.now() - timeMs))
-    const reason = explainCutOff(this.#node, ageMs)
+    const reason = explainCutOff(this.#node, this.#claims, ageMs)
     return reason === null ? null : { seq, ageMs, reason }
   }
 }

@@ -17,7 +17,7 @@ interface Scene {
 }
 
 /** By default, this is one of four validators, late in an idle round. */
-async function explain(scene: Scene): Promise<string | null> {
+async function stage(scene: Scene) {
   const { validators = [0, 1, 2, 3], connected = validators.filter(Boolean), ahead = [], ledgerAgeMs = 44_000 } = scene
   const { node, agreed, status, facts } = await createRig({ unl: validators.map(key), peers: synced(...connected) })
   const reports: Scene['reports'] = scene.reports ?? ['other']
@@ -33,8 +33,10 @@ async function explain(scene: Scene): Promise<string | null> {
   Object.assign(node.ledgers, { tipLink: () => ({ header: status.tip }) })
   Object.assign(status, { nonVotingReasons: reasonsOf(0), isForeign: () => false, isBehind: () => false }, scene.status)
   Object.assign(node.network, { sinceLossMs: () => (ledgerAgeMs < 1000 ? Infinity : 0) })
-  return new CutOffWatch(node).find()?.reason ?? null
+  return { watch: new CutOffWatch(node), node, tip: status.tip, facts }
 }
+
+const explain = async (scene: Scene): Promise<string | null> => (await stage(scene)).watch.find()?.reason ?? null
 
 const STANDSTILL = { silenceMs: 600_000, abstention: null }
 
@@ -68,4 +70,17 @@ it.each<[string, Scene, string]>([
   ['an abandoned branch', { status: { isAbandoned: true } }, 'abandoned']
 ])('is cut off: %s', async (_, scene, words) => {
   expect(await explain(scene)).toContain(words)
+})
+
+it.each([
+  ['ignores the next claim of a validator whose first was false', 1, false],
+  ['believes the next claim of a validator whose first was true', 60, true]
+])('%s', async (_, fetched, isCutOff) => {
+  const { watch, node, tip, facts } = await stage({ connected: [1, 2], ahead: [2], connectedMs: 30_000 })
+  expect(watch.find()).not.toBeNull()
+  Object.assign(tip, { seq: TIP + fetched, timeMs: Date.now() - 10_000 })
+  Object.assign(node.ledgers, { tip: () => tip })
+  facts[key(2)] = { helloSeq: TIP + 120, connectedSince: Date.now() }
+  watch.ledgerClosed()
+  expect(watch.find() !== null).toBe(isCutOff)
 })
