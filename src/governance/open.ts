@@ -32,7 +32,7 @@ export async function openMembership({ config, publicKey, ledgers, chain, lifecy
   const approvals = await Approvals.load(ledgers, chain.agreed, log)
   const wire = new WireUpgrade(chain, publicKey, log)
   const lists = await GuestLists.open({ self: publicKey, ledgers, chain }, approvals.additions)
-  const heldGuests = await HeldGuests.open({ ledgers, chain, observers: config.network.observers })
+  const heldGuests = await HeldGuests.open({ ledgers, chain, observers: isClosed ? config.network.observers : [] })
   const onAsked: GuestsOptions['onAsked'] = (peer, askBack) =>
     lifecycle.watch(restoredOpen.check(peer, chain.agreed.unl, askBack))
   const guests = new Guests({ lists, held: heldGuests, chain, isClosed, onAsked, signal, log })

@@ -17,7 +17,7 @@ const DROPPED_MAX = OBSERVERS_MAX
 export interface HeldGuestsOptions {
   ledgers: MetaStore & { tipLink(): { header: { timeMs: number } } }
   chain: Pick<AgreedChain, 'isValidator'> & { dates: Pick<AgreedChain['dates'], 'removedAt'> }
-  /** The `observers` of hp.cfg. */
+  /** The `observers` of hp.cfg, or none while the node is open, where that list admits nobody new. */
   observers: readonly PublicKey[]
 }
 

@@ -294,16 +294,17 @@ class Restore {
         )
       else if (skippedFrom) notes.push(`the ledgers before ${first} are left out: \`history\` no longer covers them`)
       const { approvals, guests, ofOthers } = await this.#restoreMetas(store, notes)
-      const listed = config.network.restrict ? config.network.observers : []
+      // An open node may be closed later, and its hp.cfg then admits these.
+      const { observers: listed, restrict } = config.network
       // A node with a new key was nobody's host.
       const hosted = isNewKey ? [] : [...guests, ...(manifest.heldGuests ?? [])]
       const others = [...manifest.observers, ...ofOthers]
       await writeHeld(store, { own: hosted, listed, others, sinceMs: Date.now(), seq: tip })
-      const own = [...new Set([...listed, ...hosted])]
+      const own = [...new Set([...(restrict ? listed : []), ...hosted])]
       const holds = { guests: own, integrations: await holdIntegrations(this.#dir, notes) }
       const paths = contractPaths(this.#dir)
       await restorePeers(paths.hist, manifest.peers ?? {})
-      if (!config.network.restrict) await replaceFile(paths.restoredOpen, '')
+      if (!restrict) await replaceFile(paths.restoredOpen, '')
       if (!isNewKey && manifest.defaultName) await replaceFile(paths.defaultName, manifest.defaultName, { mode: 0o644 })
       if (skippedFrom) await requireRefetchable(store, history)
       await writeStored(store, RESTORED_META, manifest.observers)

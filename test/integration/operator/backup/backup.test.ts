@@ -933,6 +933,17 @@ it('holds the guests of all validators, also in the next backup, and names the c
   expect((await restoreBackup(fileOf('next'), fileOf('again'))).holds.guests).toEqual([own])
 })
 
+it("holds the observers of an open node's hp.cfg, for when it is closed", async () => {
+  const observers = USERS.slice(0, 1)
+  await editSettings({ observers, restrict: false })
+  await writeBackup(node, fileOf('backup'))
+  const { dir, holds } = await restoreBackup(fileOf('backup'), fileOf('restored'))
+  expect(holds.guests).toEqual([])
+  const chain = { isValidator: () => false, dates: { removedAt: () => 0 } }
+  const held = await withLedgerStore(dir, (ledgers) => HeldGuests.open({ chain, ledgers, observers }))
+  expect(held.own).toEqual(observers)
+})
+
 it('holds the integrations until each is confirmed or renewed', async () => {
   const before = await IntegrationStore.open(node.dir)
   for (const name of ['erp', 'crm', 'old']) await before.add(name, undefined, 0)
