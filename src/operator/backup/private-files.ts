@@ -22,10 +22,11 @@ import {
   stat,
   symlink
 } from 'node:fs/promises'
-import { dirname, join, posix } from 'node:path'
+import { dirname, join, posix, relative, resolve } from 'node:path'
 import { MIRROR_FOLDER } from '../../adapters/options.ts'
 import { readPieces, readRange, withFd, withOpen } from '../../base/util/files.ts'
 import { formatBytes } from '../../base/util/format.ts'
+import { isWithin } from '../../base/util/is-within.ts'
 import { errorCodeOf } from '../../base/util/thrown.ts'
 import { isContractDir, type NodeConfig } from '../../config/index.ts'
 import { checkLinkTarget, checkName, OPEN_READ, PATH_BYTES_MAX } from '../../storage/state/index.ts'
@@ -48,6 +49,9 @@ const LARGE_BYTES = { file: 256 * 1024, all: 16 * 1024 * 1024 }
 const UNPACKED_MAX = 32
 const IS_ARCHIVE = 'a backup holds no other backups or exports'
 const IS_OTHER_NODE = "that is another node's directory"
+const IS_FOREIGN_LINK = 'a link must be relative, and stay within the node directory'
+/** These omissions take nothing from the node. A link outside cfg/ leads to something installed, as in a Python venv. */
+const HARMLESS = [IS_ARCHIVE, IS_OTHER_NODE, IS_FOREIGN_LINK]
 const READ_ATTEMPTS = 3
 const NAMES_SHOWN = 8
 
@@ -95,6 +99,9 @@ export class PrivateFiles {
   readonly #given = new Map<string, Buffer>()
   /** The paths that are left out, by the reason. */
   readonly #omitted = new Map<string, string[]>()
+  #tlsPaths: string[] = []
+  /** The absolute targets of the links in cfg/ through which hp.cfg names a TLS file. See saved-certificate.ts. */
+  readonly tlsLinks: Record<string, string> = {}
 
   private constructor(dir: string, signal: AbortSignal | undefined) {
     this.dir = dir
@@ -103,7 +110,10 @@ export class PrivateFiles {
 
   static async list(config: NodeConfig, signal?: AbortSignal): Promise<PrivateFiles> {
     const found = new PrivateFiles(await realpath(config.dir), signal)
-    const ignored = [...NOT_PRIVATE, ...REWRITTEN, ...(config.consensus.interface === 'hotpocket' ? [PATCH] : [])]
+    const { tls } = config.users
+    found.#tlsPaths = tls === null ? [] : [tls.certPath, tls.keyPath].map((path) => relative(config.dir, path))
+    const ignored = [...NOT_PRIVATE, ...REWRITTEN, 'cfg/lost+found']
+    if (config.consensus.interface === 'hotpocket') ignored.push(PATCH)
     const folders = ['cfg', '.']
     for (const folder of folders) await found.#attempt(folder, () => found.#listFolder(folder, ignored, folders))
     await found.#omitPackedArchives()
@@ -137,7 +147,7 @@ export class PrivateFiles {
   /** Names what a restored node may miss, with the reasons. It is complete once `write` has ended. */
   describeLacking(): string[] {
     return [...this.#omitted]
-      .filter(([why]) => why !== IS_ARCHIVE && why !== IS_OTHER_NODE)
+      .filter(([why]) => !HARMLESS.includes(why))
       .map(([why, paths]) => `${listSome(paths)} (${why})`)
   }
 
@@ -281,8 +291,10 @@ export class PrivateFiles {
     } else if (found.isSymbolicLink()) {
       const target = await readlink(place)
       if (checkLinkTarget(target, depthOf(path)) === undefined) this.#outline.push({ kind: 'link', path, target })
-      else if (!(await this.#followInCfg(path)))
-        this.#omit(path, 'a link must be relative, and stay within the node directory')
+      else if (!path.startsWith('cfg/')) this.#omit(path, IS_FOREIGN_LINK)
+      else if (this.#tlsPaths.some((named) => isWithin(named, path)))
+        this.tlsLinks[path] = resolve(await realpath(dirname(place)), target)
+      else if (!(await this.#followInCfg(path))) this.#omit(path, 'a link in cfg/ must lead to a file of up to 1 MiB')
     } else if (found.isFile()) {
       // Each backup in the node's directory would otherwise hold all earlier ones.
       const head = readHead(place)
@@ -294,7 +306,7 @@ export class PrivateFiles {
   /** Only the operator can make a link in cfg/, as to a key on another volume. Returns true if its target is saved. */
   async #followInCfg(path: string): Promise<boolean> {
     const place = join(this.dir, path)
-    const found = path.startsWith('cfg/') ? await stat(place).catch(() => null) : null
+    const found = await stat(place).catch(() => null)
     if (found?.isFile() !== true || found.size > PIECE_BYTES_MAX) return false
     this.#given.set(path, await readFile(place))
     return true

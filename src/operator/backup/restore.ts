@@ -267,7 +267,7 @@ class Restore {
   async run(place: string): Promise<Omit<RestoreReport, 'dir'>> {
     const manifest = await this.#readManifest()
     await this.#restoreFiles(manifest)
-    const { publicKey, isNewKey, notes } = await this.#restoreConfig(manifest, place)
+    const { publicKey, isNewKey, notes } = await this.#restoreConfig(manifest)
     return await withLedgerStore(this.#dir, async (store) => {
       const { first, tip, agreeing, warnings, skippedFrom } = await this.#restoreLedgers(store, manifest)
       await this.#restoreState(manifest)
@@ -317,6 +317,10 @@ class Restore {
       // Only the running node could tell that an argument names a file of the program.
       if (program.isWhole && manifest.lacksProgram) program.notes.push(LACKS_PROGRAM)
       notes.push(...warnings, ...program.notes)
+      notes.push(...(await settleCertificate(this.#dir, place, manifest.tlsLinks ?? {})))
+      await loadConfig(this.#dir).catch((error: Error) => {
+        notes.push(error.message.replaceAll(this.#dir, '<dir>'))
+      })
       const position = { seq, timeMs, hasOpenInputs: hasWork(agreeing), stateRoot, first, tip }
       const role = {
         isValidator: unl.includes(publicKey),
@@ -361,6 +365,7 @@ class Restore {
       observers,
       peers,
       heldGuests,
+      tlsLinks: v.is(v.record(v.string(), v.string()), fields.tlsLinks) ? fields.tlsLinks : undefined,
       defaultName: typeof defaultName === 'string' && isNodeName(defaultName) ? defaultName : undefined,
       ...awaited
     }
@@ -376,16 +381,12 @@ class Restore {
   }
 
   /** The backup's hp.cfg must load. A backup without keys gets the environment's key, or else a new one. */
-  async #restoreConfig({ keys, privateFiles }: Manifest, place: string) {
+  async #restoreConfig({ keys, privateFiles }: Manifest) {
     const isNewKey = await settleRestoredKey(this.#dir, keys)
     const config = await loadConfig(this.#dir, { checkFiles: false })
     const notes = keys && !privateFiles ? [NO_PRIVATE_FILES] : []
     // With a new key, the command's advice says so.
     if (!keys && !isNewKey) notes.push(KEYLESS)
-    notes.push(...(await settleCertificate(this.#dir, place)))
-    await loadConfig(this.#dir).catch((error: Error) => {
-      notes.push(error.message.replaceAll(this.#dir, '<dir>'))
-    })
     return { publicKey: config.keys.publicKey, isNewKey, notes }
   }
 

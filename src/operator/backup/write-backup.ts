@@ -97,6 +97,8 @@ export interface Manifest {
   defaultName?: string | undefined
   /** The guests that an earlier restore still held. */
   heldGuests?: PublicKey[] | undefined
+  /** See `PrivateFiles.tlsLinks`. */
+  tlsLinks?: Record<string, string> | undefined
 }
 
 /**
@@ -218,6 +220,7 @@ async function writePinned(
       ...(!ofProgram.isWhole && { lacksProgram: true }),
       ...((awaitedBefore || wanted) && { awaited: pending }),
       peers,
+      ...(keys && { tlsLinks: privateFiles.tlsLinks }),
       defaultName: await readDefaultName(dir),
       heldGuests: (await readHeld(ledgers)).own
     }

@@ -1025,9 +1025,37 @@ it('brings a node back on a machine that lacks its TLS files and the volume of a
 })
 
 it.each([
+  ['the files', { 'cfg/cert.pem': 'cert.pem', 'cfg/key.pem': 'key.pem' }, 'cfg'],
+  ['their folder', { 'cfg/tls': '' }, 'cfg/tls']
+])("restores links to certbot's certificate, or says that nothing renews it: %s", async (_, links, folder) => {
+  const [{ cert, key }, live] = [createSelfSigned(), fileOf('live')]
+  await mkdir(live)
+  await writeFile(join(live, 'cert.pem'), cert)
+  await writeFile(join(live, 'key.pem'), key)
+  for (const [path, name] of Object.entries(links)) await symlink(join(live, name), join(node.dir, path))
+  await editSettings({ pubcert: `${folder}/cert.pem`, pubkeyfile: `${folder}/key.pem` })
+  expect((await backUp(node, fileOf('backup'), {})).lacksFiles).toBeUndefined()
+  const beside = await restoreBackup(fileOf('backup'), fileOf('beside'))
+  await writeFile(join(live, 'cert.pem'), 'renewed')
+  expect([beside.notes, await readFile(join(beside.dir, folder, 'cert.pem'), 'utf8')]).toEqual([[], 'renewed'])
+
+  await rm(join(live, 'cert.pem'))
+  const elsewhere = await restoreBackup(fileOf('backup'), fileOf('elsewhere'))
+  expect(elsewhere.notes).toEqual([expect.stringContaining('which nothing renews')])
+  expect((await backupDirectory(elsewhere.dir, fileOf('next'))).lacksFiles).toBeUndefined()
+})
+
+it('counts a backup without lost+found and the links to installed programs', async () => {
+  await mkdir(join(node.dir, 'cfg/lost+found'))
+  await symlink('/nowhere', join(node.dir, 'cfg/lost+found/#12'))
+  await symlink(process.execPath, join(node.dir, 'python'))
+  await backUp(node, fileOf('backup'), {})
+  expect(examineBackups(readBackupStatus(node.dir)).state).toBe('ok')
+})
+
+it.each([
   ['lost.pem', () => editSettings({ pubcert: '../lost.pem', pubkeyfile: '../lost.pem' })],
   ['cfg/unmounted', () => symlink(fileOf('vault/key'), join(node.dir, 'cfg/unmounted'))],
-  ['signing.key', () => symlink(contractPaths(node.dir).config, join(node.dir, 'signing.key'))],
   [
     'own.db',
     async () => {
