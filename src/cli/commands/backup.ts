@@ -166,7 +166,7 @@ async function runBackup(dir: string, file: string, flags: BackupFlags): Promise
     printNote('Without its keys, it cannot bring this node back, so `hp-p2p status` does not count it.')
   if (result.lacksFiles)
     printNote(
-      'warning: it lacks files, so `hp-p2p status` does not count it, and --keep deletes no older one. Remove the cause, or move what the node does not need out of its directory.'
+      'warning: it lacks files, so `hp-p2p status` does not count it, and --keep spares the last complete one. Remove the cause, or move what the node does not need out of its directory.'
     )
   if (options.keys && options.recipients === undefined)
     printNote('The backup contains the secret key: whoever reads the file can vote as this node.')

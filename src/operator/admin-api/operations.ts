@@ -93,7 +93,7 @@ export interface BackupResult {
   /** The program in force is missing or damaged, so no older backup gives way to this one. */
   lacksProgram?: boolean | undefined
   lacksKeys?: boolean | undefined
-  /** Names the private or TLS files that it could not take. No older backup gives way to this one either. */
+  /** Names the private or TLS files that it could not take. The newest complete backup does not give way to this one. */
   lacksFiles?: string | undefined
   /** A hash of the names and sizes of the original program's files, and their total size. */
   originalProgram?: { digest: string; bytes: number } | undefined

@@ -11,6 +11,8 @@ export const HEAD_BYTES = 2048
 const RANGES_MAX = 4
 export const HASHES_MAX = { for: 8, has: 40, sum: 32 }
 export const HASH_DIGITS = 8
+/** Ends the label of a backup that is known at its start to lack the program or files of the node. */
+export const LACKS = '_lacks'
 const RANGE = /(\d{1,16})to(\d{1,16})/g
 
 /** Names only the longest ranges. */

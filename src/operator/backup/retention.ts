@@ -14,7 +14,7 @@
  */
 import { countLedgers, describeRanges, type KeptRange, subtractRanges } from '../../storage/ledger/index.ts'
 import type { BackupResult } from '../admin-api/operations.ts'
-import { formatLabel, parseHashes, parseLabel, parsePair } from './label.ts'
+import { formatLabel, LACKS, parseHashes, parseLabel, parsePair } from './label.ts'
 import { readMark } from './names.ts'
 
 export type Contents = Pick<
@@ -69,10 +69,7 @@ export async function findSpared(
   outdated: string[],
   place: Place
 ): Promise<Map<string, string>> {
-  if (made.lacksProgram || made.lacksFiles) {
-    const reason = `the new backup lacks ${made.lacksProgram ? 'the program' : 'files of the node'}`
-    return new Map(outdated.map((name) => [name, reason]))
-  }
+  if (made.lacksProgram) return new Map(outdated.map((name) => [name, 'the new backup lacks the program']))
   const spared = new Map<string, string>()
   if (outdated.length === 0) return spared
   const spare = (name: string | undefined, reason: string) => {
@@ -83,8 +80,10 @@ export async function findSpared(
   const ofOtherProgram: { name: string; bytes: number }[] = []
   const secrets = new Map<string, string[]>()
   const sums = new Map<string, Map<string, string>>()
+  const complete: string[] = []
   for (const name of all) {
     const label = await place.readLabel(name)
+    if (label !== null && !label.endsWith(LACKS)) complete.push(name)
     // An unencrypted backup opens for all former recipients.
     const recipients = made.secrets?.for.length ? parseHashes('for', label ?? '') : []
     secrets.set(name, [...recipients, ...parseHashes('has', label ?? '')])
@@ -97,12 +96,14 @@ export async function findSpared(
     else if ((await endsOffChain(made, label, place)) && (await place.isGood(name))) spare(name, OFF_CHAIN)
     else ranges.set(name, parseLabel(label))
   }
+  const isUsable = async (name: string) => (await place.holdsKey(name)) && place.isGood(name)
+  if (made.lacksFiles || (made.mayFail && made.holdsKeys))
+    spare(await findFirst(complete, isUsable), 'it is the newest backup that lacks no files of the node')
   if (!made.holdsKeys) {
     for (const name of outdated)
       if (await place.holdsKey(name)) spare(name, "it has the node's key, which the new one lacks")
   } else if (made.mayFail) {
-    const withKey = await findFirst(all, async (name) => (await place.holdsKey(name)) && place.isGood(name))
-    spare(withKey, "it is the newest backup with the node's key")
+    spare(await findFirst(all, isUsable), "it is the newest backup with the node's key")
   }
 
   // If only damaged backups have what is lacking, one of them is still better than none.

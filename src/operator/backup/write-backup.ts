@@ -26,7 +26,7 @@ import type { BackupRequest, BackupResult } from '../admin-api/index.ts'
 import { type ArchiveTarget, type ArchiveWriter, VERSIONS, writeArchive } from './archive.ts'
 import { BACKUP_FRAMES, checkEntryPath, PIECE_BYTES_MAX, PROGRAMS, writeEntry, writeFileEntry } from './entries.ts'
 import { ArchiveError, toArchiveError } from './errors.ts'
-import { formatHashes, formatLabel, formatPair } from './label.ts'
+import { formatHashes, formatLabel, formatPair, LACKS } from './label.ts'
 import { findLastSound, type LedgerProgress, writeLedgerFrames } from './ledger-frames.ts'
 import { OBSERVERS_MAX, savedMetas } from './metas.ts'
 import { type ProgramCheck, requireProgram } from './needed-programs.ts'
@@ -191,6 +191,11 @@ async function writePinned(
   const privateFiles = await PrivateFiles.list(config, options.signal)
   if (running?.integrations) privateFiles.replace(INTEGRATIONS, Buffer.from(running.integrations))
   if (keys) await saveCertificate(config, privateFiles)
+  // A backup without keys is for outsiders, who must not learn where the nodes are.
+  const peers = await (keys ? savePeers?.() : undefined)?.catch((error: unknown) => {
+    privateFiles.lack("the peers' addresses and the bans", `they cannot be read: ${messageOf(error)}`)
+    return undefined
+  })
   const { recipients = [] } = options
   const { secretKey } = (running?.config ?? config).keys
   const own = keys ? await hashSecrets(dir, privateFiles, secretKey) : { has: [], sum: [] }
@@ -198,15 +203,12 @@ async function writePinned(
   contents.secrets = secrets
   const hashes = formatHashes('for', secrets.for) + formatHashes('has', secrets.has) + formatHashes('sum', secrets.sum)
   const end = formatPair('end', (await ledgers.link(last))?.hash ?? '', last)
-  const label = formatLabel(ranges) + end + formatPair('bin', originalProgram.digest, originalProgram.bytes) + hashes
+  const bin = formatPair('bin', originalProgram.digest, originalProgram.bytes)
+  const isLacking = !ofProgram.isWhole || (keys && privateFiles.describeLacking().length > 0)
+  const label = formatLabel(ranges) + end + bin + hashes + (isLacking ? LACKS : '')
   const write = async (archive: ArchiveWriter): Promise<string[]> => {
     const observers = (options.observers ?? []).slice(0, OBSERVERS_MAX)
     const notes = [...settings.notes]
-    // A backup without keys is for outsiders, who must not learn where the nodes are.
-    const peers = await (keys ? savePeers?.() : undefined)?.catch((error: unknown) => {
-      privateFiles.lack("the peers' addresses and the bans", `they cannot be read: ${messageOf(error)}`)
-      return undefined
-    })
     const manifest: Manifest = {
       version: VERSION,
       id: randomUUID(),

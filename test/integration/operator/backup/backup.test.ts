@@ -1063,11 +1063,13 @@ it.each([
       await writeFile(join(node.dir, 'own.db'), Buffer.alloc(2 ** 20 + 1))
     }
   ]
-])('counts no backup that lacks %s, and deletes no older one for it', async (name, prepare) => {
+])('counts no backup that lacks %s, and spares only the last complete one', async (name, prepare) => {
   const whole = await backUp(node, fileOf('backups'), { keep: 1 })
   await prepare()
   await backUp(node, fileOf('backups'), { keep: 1 })
-  expect(existsSync(whole.path)).toBe(true)
+  const last = await backUp(node, fileOf('backups'), { keep: 1 })
+  const left = (await readdir(fileOf('backups'))).map((each) => join(fileOf('backups'), each))
+  expect(left.sort()).toEqual([whole.path, last.path].sort())
   expect(readBackupStatus(node.dir).last?.path).toBe(whole.path)
   expect(examineBackups(readBackupStatus(node.dir))).toMatchObject({
     code: 'backup-failed',
