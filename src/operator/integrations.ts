@@ -120,7 +120,10 @@ export function operateIntegrations(store: IntegrationStore, host: IntegrationHo
       return { ...describe(issued, 'renewed'), token: issued.token, ...found }
     }),
     edit: refusing(async ({ name, unshare, dropWaiting, confirm, ...edit }) => {
-      if (confirm) return describe(await store.confirm(name), 'confirmed')
+      if (confirm) {
+        const confirmed = await store.confirm(name)
+        return { ...describe(confirmed, 'confirmed'), ...(confirmed.before?.isHeld && { wasHeld: true as const }) }
+      }
       if (edit.newSecret && !edit.webhook && store.get(name).webhook === undefined)
         throw new IntegrationError(`The integration ${name} has no webhook, and so no secret.`)
       const { check, found } = guardWaiting(dropWaiting)

@@ -201,6 +201,10 @@ async function runEdit(dir: string, name: string, options: EditOptions): Promise
   if (options.json) printValue(edited)
   else printEdited(edited)
   if (!confirm) warnOfChange(dir, edited, options)
+  if (edited.wasHeld)
+    printNote(
+      `warning: the token of the backup's time works again, and so does its webhook. If you have replaced the token or the webhook's secret since, run \`hp-p2p integration renew ${shellWord(dir)} ${edited.name}\` now.`
+    )
   if (unshare) printNote('Remove the integration at the other node, or both will deliver its events.')
 }
 
@@ -237,7 +241,7 @@ async function runImport(dir: string, file: string, { json, dropWaiting }: EditO
 function printDetails({ name, nodes, isHeld, sharing, delivery, attempts = [] }: IntegrationRow): void {
   const shared = sharing ? describeSharing(sharing) : nodes && `is shared by the nodes ${nodes.join(' and ')}`
   const lines = [
-    ...(isHeld ? [`The integration ${name} is off since a restore: \`integration edit --confirm\` ends that`] : []),
+    ...(isHeld ? [`The integration ${name} is off since a restore: \`integration renew\` ends that`] : []),
     ...(shared ? [`The integration ${name} ${shared}`] : []),
     ...(delivery ? [`The webhook of ${name} ${describeDelivery(delivery)}`] : []),
     ...attempts

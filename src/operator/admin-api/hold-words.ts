@@ -15,7 +15,7 @@ export function describeHolds(
   const ofIntegrations = {
     subject: 'integrations',
     cause: `the tokens and webhooks of these integrations are off, because they may have been revoked since the backup: ${integrations.join(', ')}`,
-    remedy: `confirm each with \`hp-p2p integration edit ${place} NAME --confirm\`, or renew or remove it`
+    remedy: `give each a new token with \`hp-p2p integration renew ${place} NAME\`, or remove it. \`hp-p2p integration edit ${place} NAME --confirm\` revives the token of the backup's time, even if it has been replaced since`
   }
   return [...(guests.length > 0 ? [ofGuests] : []), ...(integrations.length > 0 ? [ofIntegrations] : [])]
 }

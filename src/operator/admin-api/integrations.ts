@@ -35,6 +35,8 @@ export interface EditedIntegration extends IntegrationRow {
   secret?: string
   /** The path or the query of the webhook's URL has changed. */
   hasNewPath?: true
+  /** A confirmation has revived the token and the webhook of a backup. */
+  wasHeld?: true
   /** The names of the headers that the change has dropped, if any. */
   droppedHeaders?: string[]
   /** The waiting events that it has dropped, if any. `count` is null if unknown. None is before the ledger `from`. */

@@ -66,7 +66,7 @@ const PROGRESS = {
     'start those observers',
     { breaks: ['requests', 'votes'] }),
   'restore-holds': warning('restore', 'guests or integrations from a restored backup wait for the operator',
-    'confirm each with `hp-p2p peers admit` or `hp-p2p integration edit --confirm`, or remove it'),
+    'run `hp-p2p peers admit` for each guest and `hp-p2p integration renew` for each integration, or remove it'),
   'recovery-pending': problem('recovery', 'the nodes do not follow the same recovery',
     'see "A lost quorum" in docs/recovery.md'),
   'not-voting': warning('not voting', 'this validator does not vote',

@@ -39,6 +39,7 @@ import { isProgramWhole } from '../../../../src/governance/deploy/store.ts'
 import { GuestLists } from '../../../../src/governance/join/guest-lists.ts'
 import { HeldGuests } from '../../../../src/governance/join/held-guests.ts'
 import { restorePeers, saveStoppedPeers } from '../../../../src/network/peers/saved-peers.ts'
+import { describeHolds } from '../../../../src/operator/admin-api/hold-words.ts'
 import { ArchiveWriter, writeArchive } from '../../../../src/operator/backup/archive.ts'
 import { backUp } from '../../../../src/operator/backup/back-up.ts'
 import { BACKUP_FRAMES, PIECE_BYTES_MAX } from '../../../../src/operator/backup/entries.ts'
@@ -954,11 +955,15 @@ it('holds the integrations until each is confirmed or renewed', async () => {
   expect(await readFile(join(dir, 'cfg/integrations.json'), 'utf8')).not.toContain(
     `"tokenHash": "${before.get('erp').tokenHash}"`
   )
-  await callJson(['integration', 'edit', dir, 'erp', '--confirm'])
+  expect.soft(describeHolds(dir, holds)[0]?.remedy).toMatch(/integration renew.*--confirm.*replaced/)
+  const confirmed = await callCli(['integration', 'edit', dir, 'erp', '--confirm'])
+  expect(confirmed).toMatchObject({ code: 0, err: expect.stringMatching(/token.*works again.*integration renew/) })
+  expect((await callCli(['integration', 'edit', dir, 'erp', '--confirm'])).err).toBe('')
   await callJson(['integration', 'renew', dir, 'crm'])
   const after = await IntegrationStore.open(dir)
   expect(after.list().map(({ isHeld }) => isHeld)).toEqual([undefined, undefined, true])
   expect(after.get('erp')).toEqual(before.get('erp'))
+  expect(after.get('crm').tokenHash).not.toBe(before.get('crm').tokenHash)
 })
 
 it("has the peers' addresses, the bans and the node's name", async () => {
