@@ -19,7 +19,7 @@ import { JOIN_SERVICES } from '../network/fetch/service-names.ts'
 import type { Network } from '../network/index.ts'
 import { Introductions } from './introductions.ts'
 import type { Invitations } from './invitations.ts'
-import { GUESTS_MAX, type GuestList, type GuestLists, ONLY_ADDS } from './join/guest-lists.ts'
+import { EXPIRED_MS, GUESTS_MAX, type GuestList, type GuestLists, ONLY_ADDS } from './join/guest-lists.ts'
 import type { HeldGuests } from './join/held-guests.ts'
 
 const ANSWER_BYTES = 64 * GUESTS_MAX
@@ -29,8 +29,6 @@ const TICK_MS = 1000
 const REFRESH_MS = 60_000
 /** A new guest dials the other nodes immediately, so its host waits up to this long for them to fetch the list. */
 const SPREAD_MS = 2000
-/** A list that only adds keys takes one away by naming it with this `untilMs`. */
-const EXPIRED_MS = 1
 const NOTHING = new Uint8Array(0)
 
 type Answer = GuestList & { isClosed: boolean }
@@ -144,11 +142,17 @@ export class Guests implements LedgerListener {
     const { held, chain } = this.#options
     await this.#noteDropped()
     const { own } = this.lists
-    if (held.hosted.length === 0) return own
     const expired = held.dropped
       .filter((key) => !chain.isValidator(key) && !own.guests.some((guest) => guest.key === key))
       .map((key) => ({ key, untilMs: EXPIRED_MS }))
-    return { ...own, guests: [...own.guests, ...expired].slice(0, GUESTS_MAX), since: ONLY_ADDS }
+    const since = held.hosted.length === 0 ? own.since : ONLY_ADDS
+    return { ...own, guests: [...own.guests, ...expired].slice(0, GUESTS_MAX), since }
+  }
+
+  /** The nodes that the operator of a restored validator, this one or another, has shut out since the restore. */
+  get expelled(): PublicKey[] {
+    const { isClosed, held } = this.#options
+    return isClosed ? [...held.dropped, ...this.lists.dropped()] : []
   }
 
   async #noteDropped(): Promise<void> {

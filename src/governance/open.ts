@@ -65,6 +65,7 @@ export async function openGovernance(
     isAdapted: () => adapterOf(programs.installedOr(config.contract)) !== null,
     requestsPerLedger: () => requestsPerLedger(programs.installedOr(config.contract)),
     invited: () => [...invitations.candidates(), ...approvals.additions],
-    namedObservers: () => [...config.network.observers, ...guests.lists.permanent(), ...heldGuests.own]
+    namedObservers: () => [...config.network.observers, ...guests.lists.permanent(), ...heldGuests.own],
+    expelledObservers: () => guests.expelled
   }
 }

@@ -64,7 +64,7 @@ export async function expelGuest(node: NodeView, publicKey: PublicKey): Promise<
   const wasCandidate = await node.guests.setCandidates([publicKey], false)
   const isHolding = node.heldGuests.hosted.length > 0
   const wasHeld = await node.heldGuests.expel(publicKey)
-  if (isHolding) await node.guests.announce()
+  if (isHolding || wasHeld) await node.guests.announce()
   const wasGuest = (await node.guests.setObserver(publicKey, false)) || wasCandidate || wasHeld || revoked > 0
   if (wasGuest) node.log.info({ peer: publicKey }, `the operator has expelled node ${publicKey}`)
   const way = checkShutOut(node, publicKey)

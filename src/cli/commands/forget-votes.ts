@@ -59,7 +59,7 @@ async function follow(ask: () => Promise<VotesOutcome>, first: VotesOutcome, tim
     if (isLate)
       throw new CliError(
         last.outcome === 'waits'
-          ? `nothing is changed, because the node still waits for ${awaited}: start them, and if need be, use \`hp-p2p peers connect\`. Add --force only if they are lost with all their backups`
+          ? `nothing is changed, because the node still waits for ${awaited}: start them, and if need be, use \`hp-p2p peers connect\`. If an observer was expelled after the backup, repeat \`hp-p2p peers expel\`. Add --force only if they are lost with all their backups`
           : 'the node has not come back yet: see `hp-p2p status`'
       )
     if (awaited !== '' && awaited !== shown) printNote(`waiting for ${awaited}`)

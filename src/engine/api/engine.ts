@@ -166,6 +166,8 @@ export interface GovernanceLayer {
   requestsPerLedger(): number
   /** The observers that this node admits by name. A restored validator waits for them. */
   namedObservers(): PublicKey[]
+  /** The observers that an operator has expelled since a restore. Unless it names them, it does not wait for these. */
+  expelledObservers(): PublicKey[]
   /** The nodes that have taken an invitation to become validators. This node throttles while they catch up. */
   invited(): PublicKey[]
 }

@@ -22,6 +22,9 @@ export const GUESTS_MAX = OBSERVERS_MAX + 256
 /** A `since` that is beyond every node's last ledger, so that the list only adds keys, and is asked for again. */
 export const ONLY_ADDS = Number.MAX_SAFE_INTEGER
 
+/** The list of a restored validator takes a key away by naming it with this `untilMs`. */
+export const EXPIRED_MS = 1
+
 /** `untilMs` is 0 for a guest who stays. */
 const GUEST = v.object({ key: v.string(), untilMs: v.number() })
 export type Guest = v.InferOutput<typeof GUEST>
@@ -146,6 +149,11 @@ export class GuestLists implements LedgerListener {
   /** The guests that stay, unlike the holders of invitations. */
   permanent(): PublicKey[] {
     return this.list().flatMap(({ key, untilMs }) => (untilMs === 0 ? [key] : []))
+  }
+
+  /** The keys that the lists of other validators take away by name. */
+  dropped(): PublicKey[] {
+    return [...this.#lists.values()].flat().flatMap(({ key, untilMs }) => (untilMs === EXPIRED_MS ? [key] : []))
   }
 
   /** The keys that this node admits besides the validators. */

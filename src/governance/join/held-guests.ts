@@ -51,13 +51,23 @@ export class HeldGuests {
     return this.#held.others.filter((key) => this.has(key))
   }
 
-  /** The keys that the peers must drop, although this node's list only adds. */
+  /** True from the restore until this node has a ledger that closed after it. */
+  get #awaitsLedger(): boolean {
+    return this.#options.ledgers.tipLink().header.timeMs < this.#held.sinceMs
+  }
+
+  /** A list that only adds takes no key away by leaving it out, and no list ends a restored peer's wait that way. */
+  get #namesDropped(): boolean {
+    return this.hosted.length > 0 || this.#awaitsLedger
+  }
+
+  /** The keys that this node has dropped since the restore, for as long as its peers must be told. */
   get dropped(): PublicKey[] {
-    return this.#held.dropped ?? []
+    return this.#namesDropped ? (this.#held.dropped ?? []) : []
   }
 
   async noteDropped(keys: PublicKey[]): Promise<void> {
-    if (keys.length === 0 || this.hosted.length === 0) return
+    if (keys.length === 0 || !this.#namesDropped) return
     this.#held.dropped = [...new Set([...keys, ...this.dropped])].slice(0, DROPPED_MAX)
     await writeHeld(this.#options.ledgers, this.#held)
   }
@@ -88,8 +98,7 @@ export class HeldGuests {
 
   /** Call it when each other validator has sent its whole list. Until a new ledger closes, a held node may have a newer backup. */
   async releaseOthers(): Promise<void> {
-    const { others, sinceMs } = this.#held
-    if (others.length === 0 || this.#options.ledgers.tipLink().header.timeMs < sinceMs) return
+    if (this.#held.others.length === 0 || this.#awaitsLedger) return
     this.#held.others = []
     await writeHeld(this.#options.ledgers, this.#held)
   }

@@ -21,7 +21,7 @@ export function examineChain({ engine, ledgers, network }: View): DoctorCheck[] 
   if (awaited.length > 0) {
     const found = `this validator was restored, and waits for observers that may have a newer backup: ${listSome(awaited)}`
     const advice =
-      'start them, and connect them with `hp-p2p peers connect`; if one is lost with its backups, see "Restore the whole network" in docs/recovery.md'
+      'start them, and connect them with `hp-p2p peers connect`; if one was expelled after the backup, repeat `hp-p2p peers expel`; if one is lost with its backups, see "Restore the whole network" in docs/recovery.md'
     return [raise('restore-waits', found, advice)]
   }
   const foreign = network.connected().filter((peer) => engine.status.isForeign(peer))

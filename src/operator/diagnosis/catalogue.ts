@@ -63,7 +63,7 @@ const PROGRESS = {
   'peer-forked': warning('chain', 'a peer is on another chain',
     'run `hp-p2p doctor` on that peer'),
   'restore-waits': warning('chain', 'the restored node waits for observers that may have a newer backup',
-    'start those observers',
+    'start those observers, or expel them',
     { breaks: ['requests', 'votes'] }),
   'restore-holds': warning('restore', 'guests or integrations from a restored backup wait for the operator',
     'run `hp-p2p peers admit` for each guest and `hp-p2p integration renew` for each integration, or remove it'),

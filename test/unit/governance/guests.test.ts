@@ -495,6 +495,18 @@ describe('a restored validator', () => {
     expect([other.held.has(ann), examineHolds(other.view)]).toEqual([false, []])
   })
 
+  it.each(['own', 'others'])('tells its peers whom it expels of the %s, until a ledger closes', async (list) => {
+    const { host, other } = await createPair('validator')
+    await pass()
+    await host.restore({ [list]: [ann], sinceMs: Date.now() })
+    await expelGuest(host.view, ann)
+    await host.start()
+    expect([host.guests.expelled, other.guests.expelled, other.guests.has(ann)]).toEqual([[ann], [ann], false])
+    for (const node of [host, other]) await node.changeValidators(node.chain.agreed.unl)
+    await pass(61)
+    expect([host.guests.expelled, other.guests.expelled]).toEqual([[], []])
+  })
+
   it('makes no guest of a confirmed node that only hp.cfg lists', async () => {
     const { host, other } = await createPair('observer')
     host.observers = [ann]

@@ -4,7 +4,7 @@
  * Restored validators abstain until their operators run `forget-votes`, except where the quorum needs them all, as with
  * two or three. Those cannot leave each other behind, but they could leave an observer behind. So a restored validator
  * proposes nothing until one of these holds:
- * - Each observer that it knows of has connected, and had no later ledger than this node.
+ * - Each observer that it knows of has connected, and had no later ledger than this node, or has been expelled.
  * - Another validator remembers its votes. Then not the whole network was restored, or an operator has decided to go on.
  *
  * A ledger needs the proposals of a quorum, so one waiting validator holds such a network. To consensus the wait looks
@@ -34,6 +34,8 @@ export interface RestoreGateOptions {
   driver: Pick<ConsensusDriver, 'abstentionEndedBy' | 'isValidator' | 'holdProposals'>
   /** The observers that this node admits by name. */
   admitted(): PublicKey[]
+  /** The observers that an operator has expelled since the restore. */
+  expelled(): PublicKey[]
   lifecycle: Pick<Lifecycle, 'signal' | 'watch'>
   log: Logger
 }
@@ -68,9 +70,9 @@ export class RestoreGate {
 
   /** The observers whose backups may be newer than this validator's ledgers. */
   get awaited(): PublicKey[] {
-    const { chain, driver, admitted } = this.#options
+    const { chain, driver, admitted, expelled } = this.#options
     if (this.#listed === null || !driver.isValidator) return []
-    const known = new Set([...this.#listed, ...admitted()])
+    const known = new Set(this.#listed).difference(new Set(expelled())).union(new Set(admitted()))
     return [...known].filter((key) => !chain.isValidator(key) && !this.#compared.has(key))
   }
 

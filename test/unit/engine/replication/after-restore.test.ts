@@ -42,6 +42,7 @@ function createNode() {
     },
     driver: { abstentionEndedBy: null as number | null, isValidator: true, holdProposals: vi.fn() },
     admitted: () => ['guest', A],
+    expelled: (): string[] => [],
     signer: { publicKey: 'self' },
     lifecycle: { signal: new AbortController().signal, restart: vi.fn(), watch: vi.fn() },
     log
@@ -73,6 +74,12 @@ describe('a restored validator', () => {
     expect(holds()).toBe(false)
     delete peers.archive
     expect((await RestoreGate.open(node)).awaited).toEqual([])
+  })
+
+  it('waits for an expelled observer only while somebody still admits it', async () => {
+    const node = { ...createNode(), expelled: () => ['archive', 'guest'] }
+    await node.ledgers.putMeta(RESTORED_META, Buffer.from('["archive", "guest"]'))
+    expect((await RestoreGate.open(node)).awaited).toEqual(['guest'])
   })
 
   it('does not wait beside a validator that was not restored', async () => {
