@@ -18,7 +18,7 @@ import { startMaintenance } from './maintenance.ts'
 import { hardenListeners } from './patches/listeners.ts'
 import { describePeer } from './peer-rows.ts'
 import type { Knock } from './peers/knocks.ts'
-import { NO_LONGER_ADMITTED } from './peers/restriction.ts'
+import { NO_LONGER_ADMITTED, REMOVED } from './peers/restriction.ts'
 import { type SavedPeers, savePeers } from './peers/saved-peers.ts'
 import type { RequestOptions } from './requests/client.ts'
 import type { HandlerOptions, RequestHandler } from './requests/server.ts'
@@ -386,8 +386,13 @@ export class Network {
 
   /** Disconnects the peers that `restrict` no longer allows, and dials those that it may have refused so far. */
   reviewGuests(welcome: readonly PublicKey[]): void {
-    for (const { publicKey } of this.#parts.peers.all()) {
-      if (this.#parts.admission.isRestricted(publicKey)) this.disconnect(publicKey, NO_LONGER_ADMITTED)
+    const { peers, admission, options, dialer } = this.#parts
+    for (const { publicKey } of peers.all()) {
+      if (!admission.isRestricted(publicKey)) continue
+      dialer.postpone(publicKey, this.limits.mismatchRedialMs, NO_LONGER_ADMITTED)
+      // An older release redials at once after this code, and learns of its removal from the refusal.
+      if (options.node.wasRemoved?.(publicKey) === true) peers.disconnect(publicKey, REMOVED.code, REMOVED.reason)
+      else peers.disconnect(publicKey, 'disconnected', NO_LONGER_ADMITTED)
     }
     for (const key of welcome) if (!this.#parts.scores.isBanned(key)) this.#parts.dialer.resetBackoff(key)
   }

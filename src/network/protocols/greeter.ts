@@ -122,6 +122,7 @@ export class Greeter {
     const { code, reason } = goodbye
     // The peer runs, and would refuse the next hello. Without this, it would count as down until that hello.
     if (code === 'disconnected' && reason === NO_LONGER_ADMITTED) return this.#refused(publicKey, RESTRICTED, 'peer')
+    if (code === REMOVED.code && reason === REMOVED.reason) return this.#refused(publicKey, REMOVED, 'peer')
     this.#parts.peers.notes.remember(publicKey, `the peer said goodbye: ${reason}`)
     this.#parts.log.info({ peer: publicKey, reason }, `peer ${short(publicKey)} says goodbye: ${reason}`)
     const { dialer, limits } = this.#parts

@@ -62,6 +62,8 @@ describe.each([1, 2, 3, 4])('a network of %i', { timeout: 400_000 }, (size) => {
         await callCli(['unl', 'remove', ...dirs, node.publicKey, '--wait'])
         return (await peer.status())?.quorum.validators === size - 1
       })
+      const cutOff = await node.waitFor('its end', ({ peers, sync }) => peers === 0 && sync === 'waiting-for-quorum')
+      expect(JSON.stringify(cutOff.conditions)).not.toContain('counts this node as neither')
       expect(await awaitRemedy(node, 'removed')).toMatch(/keep it running.*unl add/)
       await callJson(['unl', 'add', ...dirs.slice(1), node.publicKey, '--wait'])
       await node.waitFor('its return', ({ role, sync }) => role === 'validator' && sync === 'synced')
