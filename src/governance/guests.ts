@@ -16,7 +16,7 @@ import { Mutex } from '../base/util/mutex.ts'
 import { pause } from '../base/util/pause.ts'
 import type { AgreedChain, LedgerListener } from '../engine/api/engine.ts'
 import { JOIN_SERVICES } from '../network/fetch/service-names.ts'
-import type { Network } from '../network/index.ts'
+import { HELD, type Network, RequestError } from '../network/index.ts'
 import { Introductions } from './introductions.ts'
 import type { Invitations } from './invitations.ts'
 import { EXPIRED_MS, GUESTS_MAX, type GuestList, type GuestLists, ONLY_ADDS } from './join/guest-lists.ts'
@@ -79,6 +79,8 @@ type GuestNetwork = Pick<Network, 'handle' | 'request' | 'on' | 'connected' | 'r
 
 export class Guests implements LedgerListener {
   readonly lists: GuestLists
+  /** The restored peers that hold this node, and so give it no data. Only a closed node keeps asking, and knows them. */
+  readonly holders = new Set<PublicKey>()
   readonly #options: GuestsOptions
   /** When each peer last asked for this node's list on its present connection, by performance.now(). */
   readonly #askers = new Map<PublicKey, number>()
@@ -111,7 +113,7 @@ export class Guests implements LedgerListener {
     this.#listed = this.lists.own.guests.map(({ key }) => key)
     this.#admitted = this.lists.admitted()
     network.on('peer:disconnect', ({ publicKey }) => {
-      for (const known of [this.#askers, this.#dueMs, this.#openPeers]) known.delete(publicKey)
+      for (const known of [this.#askers, this.#dueMs, this.#openPeers, this.holders]) known.delete(publicKey)
     })
     await network.handle(JOIN_SERVICES.guests, 1, LIMITS, async (_, from) => {
       this.#askers.set(from, performance.now())
@@ -268,6 +270,7 @@ export class Guests implements LedgerListener {
     const ask = async (): Promise<void> => {
       this.#dueMs.set(peer, performance.now() + TICK_MS)
       const answer = await askForGuests(network, peer, signal)
+      this.holders.delete(peer)
       if (answer.isClosed) this.#openPeers.delete(peer)
       else this.#openPeers.add(peer)
       if (await this.lists.take(peer, answer)) this.#dueMs.set(peer, performance.now() + REFRESH_MS)
@@ -277,7 +280,10 @@ export class Guests implements LedgerListener {
     return this.#asking
       .getOrInsertComputed(peer, () => new Mutex())
       .run(ask)
-      .catch((error: unknown) => log.debug({ err: error, peer }, 'a peer has not named its guests'))
+      .catch((error: unknown) => {
+        if (error instanceof RequestError && error.message === HELD) this.holders.add(peer)
+        log.debug({ err: error, peer }, 'a peer has not named its guests')
+      })
       .finally(() => {
         if (this.#asking.get(peer)?.isIdle) this.#asking.delete(peer)
       })

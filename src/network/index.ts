@@ -18,6 +18,7 @@ export { DUPLICATE_KEY_ADVICE } from './peers/duplicate-keys.ts'
 export { OLD_RELEASE } from './peers/versions.ts'
 export type { RequestOptions } from './requests/client.ts'
 export type { RequestHandler } from './requests/server.ts'
+export { HELD } from './requests/server.ts'
 export type {
   GossipValidation,
   HelloInfo,

@@ -67,7 +67,8 @@ const STREAM_MS = 1
 const WAKE_MS = 0.5
 /** A closing connection is closed within this time after its streams. */
 const CLOSING_MS = 200
-const HELD = 'this node was restored, and serves you again once a validator has run `hp-p2p peers admit` for you'
+/** The peer knows by these words that it is held. */
+export const HELD = 'this node was restored, and serves you again once a validator has run `hp-p2p peers admit` for you'
 
 export class RequestServer {
   readonly #parts: RequestParts

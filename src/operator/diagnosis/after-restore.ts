@@ -29,12 +29,28 @@ export function examineChain({ engine, ledgers, network }: View): DoctorCheck[] 
   return [raise('peer-forked', `peers are on another chain: ${listSome(foreign)}`, 'run `hp-p2p doctor` on them')]
 }
 
-export function examineHolds({ config, guests, heldGuests, integrations }: NodeView): DoctorCheck[] {
+/** True for an observer that gets no ledgers, because each validator in touch was restored, and holds it. */
+export function isHeldByValidators({ engine: { status }, guests }: Pick<NodeView, 'engine' | 'guests'>): boolean {
+  if (status.isValidator || guests.holders.size === 0) return false
+  const validators = status.connectedValidators
+  return validators.length > 0 && validators.every((key) => guests.holders.has(key))
+}
+
+export function explainOwnHold(node: NodeView): { found: string; remedy: string } | null {
+  if (!isHeldByValidators(node)) return null
+  return {
+    found:
+      'the validators were restored, and give this node no data, because it may have been expelled since their backups',
+    remedy: `ask the operator who admitted this node to run \`hp-p2p peers admit\` again, with its key ${node.publicKey}`
+  }
+}
+
+export function examineHolds({ config, guests, heldGuests, integrations, publicKey }: NodeView): DoctorCheck[] {
   const names = integrations.list().flatMap(({ name, isHeld }) => (isHeld ? [name] : []))
   const own = describeHolds(config.dir, { guests: heldGuests.own, integrations: names }).map(
     ({ subject, cause, remedy }) => raise('restore-holds', cause, remedy, { subject })
   )
-  const others = config.network.restrict ? heldGuests.others.filter((key) => !guests.has(key)) : []
+  const others = config.network.restrict ? heldGuests.others.filter((key) => key !== publicKey && !guests.has(key)) : []
   if (others.length === 0) return own
   const found = `these nodes get no data here, because they may have been expelled since the backup: ${listSome(others)}`
   const advice = 'each is served again once its host runs, and has confirmed it with `hp-p2p peers admit`'

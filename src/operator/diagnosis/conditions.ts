@@ -10,7 +10,7 @@
 import { contractPaths } from '../../config/index.ts'
 import type { DoctorCheck, NodeStatus } from '../admin-api/index.ts'
 import type { NodeView } from '../node-view.ts'
-import { describeOwnAbstention, examineChain, examineHolds } from './after-restore.ts'
+import { describeOwnAbstention, examineChain, examineHolds, explainOwnHold } from './after-restore.ts'
 import { examineBackups, examineCopies } from './backups.ts'
 import { excuseBadInputs, markConsequences } from './causes.ts'
 import { examineAgreedTime, examineClock } from './clock.ts'
@@ -38,7 +38,7 @@ import { examineSharing, examineWebhooks } from './webhooks.ts'
 export function runChecks(node: NodeView, status: NodeStatus, standstill = findStandstill(node)): DoctorCheck[] {
   const { dir } = node.config
   const peers = node.network.peers()
-  const isolation = explainIsolation(peers, status.uptimeS)
+  const isolation = explainOwnHold(node) ?? explainIsolation(peers, status.uptimeS)
   const chain = [...examineSync(status, standstill, isolation), ...examineChain(node)]
   // Seen from an abandoned chain, or after a removal, the other checks would blame healthy validators.
   if (node.engine.status.isAbandoned) return chain

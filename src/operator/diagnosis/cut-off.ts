@@ -17,6 +17,7 @@ import type { CutOff } from '../../users/reads/types.ts'
 import { type NodeView, quorumNeeded, validatorsPresent } from '../node-view.ts'
 import { reachesQuorum, type TopologyView } from '../resilience/topology.ts'
 import { LOST_VOTES } from './absentees.ts'
+import { isHeldByValidators } from './after-restore.ts'
 import { findStandstill } from './standstill.ts'
 
 /** A node that fetches ledgers has missed some time if its last one is older than a round and this margin. */
@@ -73,6 +74,7 @@ function awaitsNewerBackups(node: View): boolean {
 function explainCutOff(node: View, claims: Claims, ledgerAgeMs: number): string | null {
   const { chain, engine } = node
   if (engine.status.isAbandoned) return 'this node is on a branch that its network has abandoned'
+  if (isHeldByValidators(node)) return 'the validators were restored, and have yet to admit this node again'
   const hasPaused = engine.status.isCatchingUp && ledgerAgeMs > chain.agreed.roundtimeMs + MARGIN_MS
   if (hasPaused || lacksEarlierLedgers(node, claims))
     return 'this node is still fetching the ledgers that it has missed'

@@ -37,7 +37,7 @@ export interface UnlSize {
   quorum: number
 }
 
-export type VotersView = Pick<NodeView, 'chain' | 'engine' | 'network' | 'publicKey' | 'approvals'>
+export type VotersView = Pick<NodeView, 'chain' | 'engine' | 'network' | 'publicKey' | 'approvals' | 'guests'>
 
 /** A snapshot of the peers. It caches what it reads, so each evaluation needs a new instance. */
 export class Voters {
@@ -158,7 +158,7 @@ export class Voters {
    * ledger.
    */
   #shouldBeHeard(peer: PeerInfo): boolean {
-    if (!peer.inUnl) return false
+    if (!peer.inUnl || this.#node.guests.holders.has(peer.publicKey)) return false
     const { engine } = this.#node
     // The messages of a slow validator come too late to be heard, but a ledger that needs them waits.
     const hasMissed =

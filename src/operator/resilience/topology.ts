@@ -8,7 +8,7 @@ import { HEARD_MS, Voters, type VotersView } from '../diagnosis/voters.ts'
 import { type NodeView, quorumNeeded } from '../node-view.ts'
 import { type Evidence, judgeNetwork, type LinkReport, listInTouch, type NetworkMap } from './judge.ts'
 
-export type TopologyView = VotersView & Pick<NodeView, 'config' | 'guests'> & { clock?: Clock }
+export type TopologyView = VotersView & Pick<NodeView, 'config'> & { clock?: Clock }
 
 /** A ledger may still close this long after a link has ended, with the votes that came over it. */
 const IN_FLIGHT_MS = 2000

@@ -46,6 +46,25 @@ it('an expelled guest knows from the goodbye that it is shut out', { timeout: 60
   expect(await refusal).toMatchObject({ by: 'peer', reason: expect.stringContaining('peers admit') })
 })
 
+it('a removed validator knows that from the goodbye', { timeout: 60_000 }, async () => {
+  const removed = await startNode(createKeyPair())
+  const host = await startNode(createKeyPair(), { restrict: true, validators: () => [removed.keyPair.publicKey] })
+  await removed.network.connect(host.address)
+  await until('the connection', () => host.network.connected().length === 1)
+  host.options.node.wasRemoved = () => true
+  host.network.setMembers([host.keyPair.publicKey])
+  const refusalOf = () => removed.network.peer(host.keyPair.publicKey).refusal
+  await until('the refusal', () => refusalOf() !== undefined)
+  expect(refusalOf()).toMatchObject({ by: 'peer', isRemoval: true })
+})
+
+it('a held node does not blame the validators whose votes it is not given', async () => {
+  const rig = await createRig({ unl: [key(1), key(2)], peers: synced(1, 2) })
+  for (const index of [1, 2]) rig.facts[key(index)] = { heardAgoMs: Number.POSITIVE_INFINITY }
+  rig.guests.holders.add(key(1))
+  expect(findAbsentees(rig.node, true)).toMatchObject([{ publicKey: key(2), cause: 'silent' }])
+})
+
 it.each([
   ['us', 'recovery', 'runs, but this node refuses it because of a recovery', /stop that node .*recover --accept/],
   ['peer', 'recovery', 'runs, but it refuses this node because of a recovery', /stop this node .*recover --accept/],

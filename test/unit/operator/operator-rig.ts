@@ -100,6 +100,7 @@ export async function createRig({ unl, peers = {}, threshold = 67 }: Setting) {
     config: { dir: '/srv/node', network: { restrict: false, observers: [] as PublicKey[] } },
     heldGuests: { own: [], hosted: [], others: [], confirm: async () => {}, expel: async () => false },
     guests: {
+      holders: new Set<PublicKey>(),
       lists: { list: () => [] as { key: PublicKey; host: PublicKey }[], hasRoomFor: () => true },
       setCandidates: async (keys: PublicKey[], areGuests: boolean) => {
         for (const each of keys) candidates[areGuests ? 'add' : 'delete'](each)
