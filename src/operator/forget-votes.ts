@@ -77,6 +77,7 @@ export function forgetVotes(node: View, force = false): VotesOutcome {
   if (hasRememberingQuorum(node)) return { outcome: 'not-needed', ...place }
   const awaited = listAwaited(node, force)
   if (awaited.length > 0) return { outcome: 'waits', awaited, ...place }
-  engine.forgetVotes()
+  // The restart closes the admin socket, so the answer must go out first.
+  setImmediate(() => engine.forgetVotes())
   return { outcome: 'forgets', ...place }
 }

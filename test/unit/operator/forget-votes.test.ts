@@ -1,8 +1,11 @@
-import { expect, it, vi } from 'vitest'
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import type { PeerInfo } from '../../../src/network/index.ts'
 import { forgetVotes } from '../../../src/operator/forget-votes.ts'
 
 const TIP = 10
+
+beforeEach(() => void vi.useFakeTimers())
+afterEach(() => void vi.useRealTimers())
 
 /** Asks the validator `a` of a restored network of four. A peer is connected, and has the same ledger, unless changed. */
 function ask(changes: Record<string, Partial<PeerInfo>>, force = false) {
@@ -24,6 +27,9 @@ function ask(changes: Record<string, Partial<PeerInfo>>, force = false) {
     network: { peer, peers: () => ['b', 'c', 'd', 'observer'].map(peer) }
   }
   const { outcome } = forgetVotes(node as unknown as Parameters<typeof forgetVotes>[0], force)
+  // A restart would cut the answer off.
+  expect(engine.forgetVotes).not.toHaveBeenCalled()
+  vi.runAllTimers()
   expect(engine.forgetVotes).toHaveBeenCalledTimes(outcome === 'forgets' ? 1 : 0)
   return outcome
 }
