@@ -81,7 +81,9 @@ export function describeAbstention(reason: AbstentionReason, validators: number,
   if (validators === 1) return `this validator does not vote: ${words}. ${ALONE_ADVICE}`
   if (reason.cause !== 'journal-lost')
     return `this validator does not vote before ledger ${reason.mayVoteFrom}: ${words}`
-  const until = isTimeAhead ? 'until a quorum of the others has reported its latest votes' : 'for about a minute'
+  const until = isTimeAhead
+    ? 'until a quorum of the others has reported its latest votes'
+    : 'until the others have closed a ledger without it, which takes a minute or more'
   return `this validator does not vote ${until}: ${words}`
 }
 

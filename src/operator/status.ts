@@ -14,6 +14,7 @@ import { isHeldByValidators, mayLackLedgers } from './diagnosis/after-restore.ts
 import { toConditions } from './diagnosis/check.ts'
 import { timeAheadMs } from './diagnosis/clock.ts'
 import { runChecks } from './diagnosis/conditions.ts'
+import { awaitsNewerBackups } from './diagnosis/cut-off.ts'
 import { diagnose } from './diagnosis/missing-peers.ts'
 import { examineNode } from './diagnosis/running.ts'
 import { findSlow } from './diagnosis/slow-validators.ts'
@@ -151,7 +152,7 @@ function syncState(node: NodeView, isStalled: boolean): SyncState {
   if (node.engine.status.isCatchingUp || node.engine.status.lag !== null) return 'catching-up'
   if (!reachesQuorum(node)) return 'waiting-for-quorum'
   if (isStalled) return 'stalled'
-  return isStarting(node) ? 'starting' : 'synced'
+  return isStarting(node) || awaitsNewerBackups(node) ? 'starting' : 'synced'
 }
 
 /** Until a ledger closes, the lag says nothing, although the node may still examine its state or execute stored ledgers. */

@@ -57,7 +57,7 @@ function lacksEarlierLedgers(node: View, claims: Claims): boolean {
 }
 
 /** True while the network waits for its operators after a restore, so that some node may yet bring a newer backup. */
-function awaitsNewerBackups(node: View): boolean {
+export function awaitsNewerBackups(node: View): boolean {
   const { network, engine, chain } = node
   const { length } = chain.agreed.unl
   const quorum = quorumNeeded(node)

@@ -24,7 +24,7 @@ describe('a validator without its journal', () => {
     await node.start()
     await node.waitFor('its silence', (status) => /does not vote/.test(warningsOf(status).join()))
     await cluster.waitUntilReady()
-    expect(node.hasLogged(/does not vote for about a minute: .* journal is gone/)).toBe(true)
+    expect(node.hasLogged(/does not vote until .* a minute or more: .* journal is gone/)).toBe(true)
     // A second start does not make it forget that it has forgotten.
     await node.kill()
     await node.start()

@@ -88,6 +88,55 @@ it("takes three commands on each of four validators, and goes on from an observe
   for (const node of cluster.nodes) expect(existsSync(contractPaths(node.dir).evidence)).toBe(false)
 })
 
+it('goes on without an observer that its host expels, and tells each node the truth meanwhile', async () => {
+  const cluster = await Cluster.create({ nodes: 4, observers: 2, contract: 'counter', config: { restrict: true } })
+  const [validators, host] = [cluster.nodes.slice(0, 4), cluster.node(0)]
+  const [held, expelled] = [cluster.node(4), cluster.node(5)]
+  await Promise.all(validators.map((node) => node.start()))
+  await cluster.waitUntilReady()
+  await callJson(['peers', 'admit', host.dir, expelled.publicKey])
+  await callJson(['peers', 'admit', cluster.node(1).dir, held.publicKey])
+  await Promise.all([held.start(), expelled.start()])
+  await cluster.waitUntilReady()
+  for (const node of validators) await node.waitFor('both observers', ({ peers }) => peers === 5)
+  expect(await (await cluster.connect(4)).ask('add 1\n')).toBe('1\n')
+  for (const node of [...validators, held]) await backUp(node)
+  await cluster.stopAll()
+  for (const node of [...validators, held]) await restore(node)
+  await Promise.all([...validators, held].map((node) => node.start()))
+  for (const node of validators) await node.waitFor('the others', ({ peers }) => peers === 4)
+
+  expect.soft((await callCli(['forget-votes', host.dir, '--timeout', '1'])).stderr).toContain('peers expel')
+  expect.soft((await callCli(['status', host.dir])).stdout).toMatch(/restore-waits.*\n.*peers expel/)
+  await callJson(['peers', 'expel', host.dir, expelled.publicKey])
+  for (const node of validators)
+    await node.waitFor('the end of the wait', ({ conditions, uptimeS }) => {
+      return uptimeS > 6 && conditions.every(({ code }) => code !== 'restore-waits')
+    })
+  const waiting = await adminRequest(host.dir, '/v1/status')
+  expect(waiting.cutOff).toBeDefined()
+  expect.soft(waiting.sync).not.toBe('synced')
+  expect.soft(warningsOf(waiting).join()).not.toContain('about a minute')
+  for (const { dir } of validators)
+    expect.soft(await callCli(['forget-votes', dir])).toMatchObject({
+      code: 0,
+      stderr: expect.not.stringContaining("node's start")
+    })
+
+  const user = await cluster.connect(0)
+  expect(await user.ask('add 1\n')).toBe('2\n')
+  const { seq } = await adminRequest(host.dir, '/v1/status')
+  await cluster.waitUntil('the news', async () => (await held.peers()).some((peer) => (peer.seq ?? 0) >= seq))
+  const told = await adminRequest(held.dir, '/v1/status')
+  expect.soft(told).toMatchObject({ sync: 'waiting-for-quorum', cutOff: {} })
+  expect.soft(told.conditions[0]?.remedy).toMatch(new RegExp(`peers admit.*${held.publicKey}`))
+  expect.soft(warningsOf(told).join()).not.toContain('sends no votes')
+  expect.soft(told.conditions.filter(({ cause }) => cause.includes(held.publicKey))).toEqual([])
+  await callJson(['peers', 'admit', cluster.node(1).dir, held.publicKey])
+  await held.waitFor('its return', ({ sync }) => sync === 'synced')
+  expect(await (await cluster.connect(4)).ask('add 1\n')).toBe('3\n')
+})
+
 it('goes on without a lost observer only by force', async () => {
   const { cluster, archive, startValidators } = await restoreNetwork()
   const { dir } = cluster.node(0)
