@@ -81,6 +81,9 @@ describe.each([1, 2, 3, 4])('a network of %i', { timeout: 400_000 }, (size) => {
     if (size === 1) {
       await node.waitFor('its advice', ({ conditions }) => JSON.stringify(conditions).includes('forget-votes'))
       expect(await callJson(['forget-votes', node.dir])).toMatchObject({ outcome: 'votes' })
+      // It holds the observer through which it has joined.
+      expect(await awaitRemedy(peer, 'no-quorum')).toContain('peers admit')
+      await callJson(['peers', 'admit', node.dir, peer.publicKey])
     }
     if (size === 4) {
       // It abstains for a minute. After that, the network must be able to do without another validator.
