@@ -12,7 +12,8 @@ import { MAIN } from '../../helpers/node-process.ts'
 
 const ARM_LIBRARIES = '/usr/aarch64-linux-gnu'
 const CAN_EMULATE =
-  existsSync(join(ARM_LIBRARIES, 'lib/libstdc++.so.6')) && spawnSync('qemu-aarch64', ['--version']).status === 0
+  ['libstdc++.so.6', 'libatomic.so.1'].every((name) => existsSync(join(ARM_LIBRARIES, 'lib', name))) &&
+  spawnSync('qemu-aarch64', ['--version']).status === 0
 
 const npm = (cwd: string, ...args: string[]) =>
   promisify(execFile)('npm', [...args, '--no-audit', '--ignore-scripts'], { cwd, timeout: 300_000 })
@@ -45,7 +46,7 @@ it('a node without a build of BLAKE3 warns, and agrees with one that has it', as
 })
 
 it('an ARM64 node under qemu, installed from the lock file, agrees with one of this machine', {
-  ...needs('qemu-user and libstdc++6-arm64-cross', CAN_EMULATE),
+  ...needs('qemu-user, libatomic1-arm64-cross and libstdc++6-arm64-cross', CAN_EMULATE),
   timeout: 900_000
 }, async () => {
   const { dir, main } = await copyOf('package-lock.json')

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { cp, readFile, rename, writeFile } from 'node:fs/promises'
+import { cp, readFile, realpath, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { createKeyPair } from '../../../src/base/crypto/index.ts'
@@ -8,14 +8,18 @@ import { adminRequest } from '../../../src/operator/admin-api/index.ts'
 import { runCli } from '../../helpers/cli.ts'
 import { Cluster } from '../../helpers/cluster.ts'
 import { installLibrarySuite, LIBRARIES } from '../../helpers/library-suite.ts'
-import { executeOnce, needsLanguage } from '../../helpers/projects.ts'
+import { executeOnce, MISSING_LANGUAGES, needsLanguage } from '../../helpers/projects.ts'
+import { findPython } from '../../helpers/python.ts'
 import { PATIENCE_MS, waitUntil } from '../../helpers/wait.ts'
 
 const programs = await installLibrarySuite()
 
+/** A script's `python3` would be the system's, which may be too old for the library. */
+const python = MISSING_LANGUAGES.has('python') ? null : await realpath(findPython())
+
 const cluster = await Cluster.create({
   contract: 'switch.sh',
-  config: { roundtime: 10_000, reads: 'on', readtimeout: 60_000 }
+  config: { roundtime: 10_000, reads: 'on', readtimeout: 60_000, sandboxpaths: python ? [join(python, '../..')] : [] }
 })
 // A user's project brings no bytecode of the library.
 const filter = (path: string) => !path.includes('__pycache__')
@@ -44,7 +48,8 @@ const ODD_KEY = '../é 100%/\n'
 
 for (const { language, interpreter, program } of LIBRARIES) {
   describe(`the contract library for ${language}`, needsLanguage(language), () => {
-    const argv = [...interpreter, join(programs, program)]
+    const command = interpreter.map((word) => (word === 'python3' ? (python ?? word) : word))
+    const argv = [...command, join(programs, program)]
     const own = (key: string) => `${language}/${key}`
 
     beforeAll(async () => {
@@ -52,7 +57,7 @@ for (const { language, interpreter, program } of LIBRARIES) {
       for (const node of cluster.nodes)
         await node.waitFor(`ledger ${seq}`, ({ lastExecution }) => (lastExecution?.seq ?? 0) >= seq)
       for (const { dir } of cluster.nodes) {
-        await writeFile(join(dir, 'bin/next'), `exec ${interpreter.join(' ')} bin/${program}\n`)
+        await writeFile(join(dir, 'bin/next'), `exec ${command.join(' ')} bin/${program}\n`)
         await rename(join(dir, 'bin/next'), join(dir, 'bin/command'))
       }
     })

@@ -42,7 +42,8 @@ for (const { name, wanted, install } of SQLITE_BUILDS.filter(({ language }) => l
 
     it('Kysely migrates, and nests its transactions', async () => {
       const head = `${load}
-const { Kysely, Migrator, SqliteDialect } = require('kysely')
+const { Kysely, SqliteDialect } = require('kysely')
+const { Migrator } = require('kysely/migration')
 const orm = new Kysely({ dialect: new SqliteDialect({ database: async () => current.db }) })
 const first = { up: (orm) => orm.schema.createTable('item').addColumn('id', 'integer', (id) => id.primaryKey().autoIncrement()).addColumn('name', 'text', (name) => name.unique()).execute() }
 const add = (orm, name) => orm.insertInto('item').values({ name }).executeTakeFirst()

@@ -127,7 +127,7 @@ describe('an upload', OPTIONS, () => {
     ],
     [
       'openapi-generator for TypeScript',
-      'openapi-generator-cli generate -i api.json -g typescript-fetch -o fetch-client >&2; node generated.ts'
+      'openapi-generator-cli generate -i api.json -g typescript-fetch -o fetch-client >&2; esbuild --bundle --platform=node --outfile=generated.cjs generated.ts; node generated.cjs'
     ],
     [
       'openapi-python-client',
