@@ -75,7 +75,8 @@ function createPromises(sync: SyncCalls, io: Io): object {
       sync: () => io('sync', () => sync.fsyncSync(fd)),
       datasync: () => io('sync', () => sync.fdatasyncSync(fd)),
       truncate: (size = 0) => io('write', () => sync.ftruncateSync(fd, size)),
-      close: () => io('read', () => sync.closeSync(fd))
+      close: () => io('read', () => sync.closeSync(fd)),
+      [Symbol.asyncDispose]: () => io('read', () => sync.closeSync(fd))
     }
   }
   return {
