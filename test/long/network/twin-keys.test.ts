@@ -36,7 +36,9 @@ describe('a key that two validators use at once', () => {
     await cluster.waitUntil('the warning', async () => {
       await user.ask('meanwhile\n')
       const statuses = await Promise.all(honest.map((node) => node.waitFor('an answer', () => true)))
-      return statuses.every((status) => warningsOf(status).some((words) => words.includes(original.publicKey)))
+      return statuses.every((status) =>
+        warningsOf(status).some((words) => words.includes(`two nodes use the key ${original.publicKey}`))
+      )
     })
     const { seq } = await cluster.node(0).waitFor('an answer', () => true)
     for (let asked = 0; asked < LEDGERS; asked++) expect(await user.ask(`${asked}\n`)).toBe(`${asked}\n`)
