@@ -110,6 +110,7 @@ describe('a program with an adapter', () => {
     expect((await prepare(next, { replaces })).args).toEqual([
       ADAPTER,
       'http',
+      'hashkeys=true',
       'timeout=2',
       '--',
       'node',

@@ -29,7 +29,8 @@ it("copying bin/ begins only once the request's budget is paused", async () => {
     return waiting
   })
   const server = new LedgerServer(['sh', '-c', 'exit 1'], OPTIONS, join(dir, 'state'), await makeTempDir())
-  await expect(server.serve(parseRequest(Buffer.from('POST /')), 'ann', new LedgerBudget(9))).rejects.toThrow('503')
+  const response = await server.serve(parseRequest(Buffer.from('POST /')), 'ann', new LedgerBudget(9))
+  expect(String(response)).toMatch(/^HTTP 503/)
   expect([wasCopied[0], wasCopied.at(-1)]).toEqual([false, true])
 })
 
