@@ -1,7 +1,6 @@
 import { readdirSync, readFileSync, realpathSync } from 'node:fs'
 import { availableParallelism, tmpdir } from 'node:os'
 import { defineConfig } from 'vitest/config'
-import { builtSources } from './test/helpers/built-sources.ts'
 import { CpuReporter } from './test/helpers/cpu-report.ts'
 import { CrashReporter } from './test/helpers/crash-report.ts'
 import { PassReporter } from './test/helpers/pass-report.ts'
@@ -25,7 +24,7 @@ process.env.HP_P2P_STRICT = '1'
 // Tests compare paths, and on macOS the temporary directory lies behind a symlink.
 process.env.TMPDIR = realpathSync(tmpdir())
 
-/** Vitest can replace only the modules that it has transformed itself. */
+/** A module that a test replaces must not stay in a worker for the next file. */
 const REPLACES_MODULES = /vi\.(mock|doMock)\(/
 
 /** A test file that measures or changes its whole process cannot share that process. */
@@ -64,9 +63,6 @@ function projectOf(file: string): string {
 const projects = new Map(files.map((file) => [file, projectOf(file)]))
 const named = (name: string) => ({ name, include: files.filter((file) => projects.get(file) === name) })
 
-// `npm test` has just built dist/ and says so. Other runs take the sources, because dist/ may be stale.
-const plugins = process.env.HP_BUILT === undefined ? [] : [builtSources]
-
 const units = {
   setupFiles: [
     'test/helpers/wake-thread-pool.ts',
@@ -104,14 +100,13 @@ export default defineConfig({
     ],
     ...(chosen === undefined ? {} : { testNamePattern: chosen, passWithNoTests: true }),
     projects: [
-      { plugins, test: { ...long, ...named('long') } },
-      { plugins, test: { ...long, ...named('alone'), maxWorkers: 1, sequence: { groupOrder: 2 } } },
-      { plugins, test: { ...realNodes, ...named('process'), isolate: false } },
+      { test: { ...long, ...named('long') } },
+      { test: { ...long, ...named('alone'), maxWorkers: 1, sequence: { groupOrder: 2 } } },
+      { test: { ...realNodes, ...named('process'), isolate: false } },
       { test: { ...units, ...named('sources') } },
-      { plugins, test: { ...units, ...named('libraries'), isolate: false } },
-      { plugins, test: { ...units, ...named('isolated') } },
+      { test: { ...units, ...named('libraries'), isolate: false } },
+      { test: { ...units, ...named('isolated') } },
       {
-        plugins,
         test: {
           ...units,
           ...named('shared'),

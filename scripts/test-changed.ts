@@ -24,7 +24,7 @@ const listDiff = (range: string): string[] => listFiles('diff', '--name-only', '
 
 function run(...args: string[]): void {
   // With a tier, a run that has skipped all its tests fails.
-  const env = { ...process.env, HP_BUILT: '1', HP_TIER: 'ci,long' }
+  const env = { ...process.env, HP_TIER: 'ci,long' }
   const { status } = spawnSync(process.execPath, args, { env, stdio: 'inherit' })
   if (status !== 0) process.exitCode = 1
 }

@@ -93,7 +93,7 @@ const PLANS: Plan[] = [
     minutes: 5,
     isConcurrent: true,
     env: { VITEST_MAX_WORKERS: '2', HP_FIRST_PORT_SHARE: '16' },
-    command: `HP_BUILT=1 HP_TIER=quick,ci HP_FAIL_ON_SKIP=1 HP_LONG=1 HP_SEED="$SEED" HP_SEEDS=200 vitest run ${VERDICTS.join(' ')}`,
+    command: `HP_TIER=quick,ci HP_FAIL_ON_SKIP=1 HP_LONG=1 HP_SEED="$SEED" HP_SEEDS=200 vitest run ${VERDICTS.join(' ')}`,
     needs: [PYTHON]
   },
   {
@@ -101,7 +101,7 @@ const PLANS: Plan[] = [
     minutes: 4,
     isConcurrent: true,
     env: { VITEST_MAX_WORKERS: '2', HP_FIRST_PORT_SHARE: '18' },
-    command: `HP_BUILT=1 HP_TIER=quick,ci HP_SEED="$SEED" vitest run ${PROPERTIES.join(' ')}`,
+    command: `HP_TIER=quick,ci HP_SEED="$SEED" vitest run ${PROPERTIES.join(' ')}`,
     needs: [PYTHON]
   },
   simulator('core', 2, 'node scripts/sim/seeds.ts --seed "$SEED" --count 1400'),

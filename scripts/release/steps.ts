@@ -36,7 +36,7 @@ interface Workers {
 }
 
 function longTests(name: string, minutes: number, files: string[], { count, firstPortShare }: Workers): Plan {
-  const settings = 'HP_BUILT=1 HP_SEED="$SEED" HP_TIER=long HP_FAIL_ON_SKIP=1 HP_TIMES="$RESULTS/long.times"'
+  const settings = 'HP_SEED="$SEED" HP_TIER=long HP_FAIL_ON_SKIP=1 HP_TIMES="$RESULTS/long.times"'
   return {
     name: `long-${name}`,
     minutes,
@@ -64,7 +64,7 @@ const PLANS: Plan[] = [
     env: { VITEST_MAX_WORKERS: '2', HP_FIRST_PORT_SHARE: '12' },
     // With this, glibc aborts at a write past a block, be it by our native code, a library or Node.js.
     command: `export MALLOC_CHECK_=3 LD_PRELOAD=libc_malloc_debug.so.0
-  HP_BUILT=1 HP_TIER=quick vitest run`,
+  HP_TIER=quick vitest run`,
     dependsOn: (file) => isQuickTest(file) || affects(file, { name: 'step:heap-check', entries: ['vitest.config.ts'] }),
     needs: [MALLOC_DEBUG]
   },

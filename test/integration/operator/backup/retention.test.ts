@@ -389,7 +389,7 @@ it('spares both backups while their ledgers are back, but not their answers', as
   expect([...spared.keys()].sort()).toEqual(['a', 'b-from-400'])
 })
 
-/** Release 0.10 wrote no label into the manifest. The built modules cannot be replaced, so it is dropped on its way there. */
+/** Release 0.10 wrote no label into the manifest, so it is dropped on its way there. */
 async function nightOf0_10(site: Site, keep: number): Promise<string> {
   const { stringify } = JSON
   const spy = vi
