@@ -3,11 +3,11 @@ import { availableParallelism, tmpdir } from 'node:os'
 import { defineConfig } from 'vitest/config'
 import { CpuReporter } from './test/helpers/cpu-report.ts'
 import { CrashReporter } from './test/helpers/crash-report.ts'
-import { PassReporter } from './test/helpers/pass-report.ts'
 import { PORT_SHARES } from './test/helpers/port-shares.ts'
 import { patternOf, readSkipped, SkipReporter } from './test/helpers/skip-report.ts'
 import { SlowestFirst } from './test/helpers/slowest-first.ts'
 import { TIERS, tierOf } from './test/helpers/tiers.ts'
+import { importedByLongTier } from './test/helpers/used-files.ts'
 import './test/helpers/wake-thread-pool.ts'
 
 // Node.js parses these certificates at every start, which takes longer than the start itself. Only a test
@@ -43,9 +43,11 @@ if (tiers?.some((tier) => ![...TIERS, 'skipped'].includes(tier))) {
 }
 const skipped = tiers?.includes('skipped') ? readSkipped() : undefined
 const chosen = skipped && patternOf(skipped)
-const files = allFiles.filter(
-  (file) => skipped?.some((test) => test.file === file) ?? tiers?.includes(tierOf(file)) ?? true
-)
+// The release check runs these files at their full size later.
+const postponed = process.env.HP_LONG_FOLLOWS === undefined ? [] : importedByLongTier()
+const files = allFiles
+  .filter((file) => !postponed.includes(file))
+  .filter((file) => skipped?.some((test) => test.file === file) ?? tiers?.includes(tierOf(file)) ?? true)
 
 /** How a file runs. The first rule that fits decides. */
 function projectOf(file: string): string {
@@ -85,7 +87,7 @@ const units = {
 const realNodes = { ...units, testTimeout: 240_000, hookTimeout: 90_000 }
 const long = { ...realNodes, env: { HP_LONG: '1' } }
 
-const { HP_FAIL_ON_SKIP, HP_PASSED, HP_TIMES } = process.env
+const { HP_FAIL_ON_SKIP, HP_TIMES } = process.env
 const skips = { filesLeftOut: allFiles.length - files.length, failsOnSkip: HP_FAIL_ON_SKIP !== undefined, chosen }
 
 export default defineConfig({
@@ -95,8 +97,7 @@ export default defineConfig({
       'default',
       new CrashReporter(),
       ...(tiers === undefined ? [] : [new SkipReporter(skips)]),
-      ...(HP_TIMES === undefined ? [] : [new CpuReporter(HP_TIMES)]),
-      ...(HP_PASSED === undefined ? [] : [new PassReporter(HP_PASSED)])
+      ...(HP_TIMES === undefined ? [] : [new CpuReporter(HP_TIMES)])
     ],
     ...(chosen === undefined ? {} : { testNamePattern: chosen, passWithNoTests: true }),
     projects: [

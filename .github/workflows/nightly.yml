@@ -16,8 +16,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # The searches, and the release check's steps that run the long tier.
-        # long-containers is left out: it needs cgroup v1, and the runners have only v2.
+        # The searches, and the folders of the long tier.
+        # Compose and Kubernetes are left out: they need cgroup v1, and the runners have only v2.
         step:
           [
             histories-node-state,
@@ -37,14 +37,24 @@ jobs:
             properties,
             core,
             search,
-            long-load,
-            long-releases,
-            long-kernel,
-            long-1,
-            long-2,
-            long-3,
-            long-4,
-            long-alone,
+            long/adapters,
+            long/alone,
+            long/cli,
+            long/client,
+            long/containers/container-founding,
+            long/contract,
+            long/engine,
+            long/fuzz,
+            long/governance,
+            long/guides,
+            long/netns,
+            long/network,
+            long/operator,
+            long/releases,
+            long/sdk,
+            long/service,
+            long/sim,
+            long/users,
           ]
     steps:
       # Some tests build the earlier releases from the history.
@@ -65,7 +75,7 @@ jobs:
         run: sudo env "PATH=$PATH" npm run release:check -- --explore --cache "$RUNNER_TEMP/results" ${{ matrix.step }}
       - name: Show the log
         if: ${{ always() }}
-        run: cat "$RUNNER_TEMP"/results/*/*.log
+        run: find "$RUNNER_TEMP/results" -name '*.log' -exec tail -v -n +1 {} +
 
   # Most shipped libraries are bundled devDependencies, which an audit of production dependencies would miss.
   scan:

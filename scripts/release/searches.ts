@@ -4,8 +4,7 @@ import { listReleases } from '../../test/helpers/release.ts'
 import { tierOf } from '../../test/helpers/tiers.ts'
 import { TEST_FILES, textOf } from '../../test/helpers/used-files.ts'
 import { PYTHON, program, ROOT, SANDBOX } from './needs.ts'
-import { type Plan, toStep } from './plan.ts'
-import type { Step } from './runner.ts'
+import { type Step, scriptStep, VITEST } from './step.ts'
 
 /** These draw scenes, and compare what happens with what was predicted. CI gives them only a few seeds. */
 const VERDICTS = [
@@ -23,89 +22,37 @@ const WITH_OPERATIONS = ['node-state', 'python-db', 'web-server', 'web-site']
 /** A node's long absence takes most of a run, so each release gives it to the next variant. */
 const WITH_ABSENCE = WITH_OPERATIONS[listReleases().length % WITH_OPERATIONS.length]
 
-function histories(variant: string, minutes: number): Plan {
+function histories(variant: string): Step {
   const operations = OPERATIONS.filter((name) => name !== 'absence' || variant === WITH_ABSENCE)
-  return {
-    name: `histories-${variant}`,
-    minutes,
-    isConcurrent: true,
-    command: `node scripts/histories.ts --seed "$SEED" --minutes 0 --variants ${variant} --operations ${operations.join()}`,
-    needs: [SANDBOX]
-  }
+  const command = `node scripts/histories.ts --seed "$SEED" --minutes 0 --variants ${variant} --operations ${operations.join()}`
+  return scriptStep(`histories-${variant}`, command, SANDBOX)
 }
 
-const simulator = (name: string, minutes: number, command: string): Plan => ({
-  name,
-  minutes,
-  isConcurrent: true,
-  command
-})
+/** After a signal it ends early with the exit code 0, so its seeds are counted. */
+const CHAOS = `node scripts/chaos.ts --seed "$SEED" --count 3 --seconds 45 2>&1 | tee "$SCRATCH/log"
+  [ "$(grep -cE '^seed [0-9]+: [0-9]+ rounds' "$SCRATCH/log")" -ge 3 ]`
 
-const PLANS: Plan[] = [
-  ...WITH_OPERATIONS.map((variant) => histories(variant, 7)),
-  histories('succession', 12),
-  histories('twins', 5),
-  simulator('whole-nodes', 7, 'node scripts/sim/seeds.ts --whole --seed "$SEED" --count 500'),
-  {
-    name: 'differential',
-    minutes: 25,
-    isConcurrent: true,
-    command: 'node scripts/differential.ts --seed "$SEED" --seeds 1 --nodes 2',
-    needs: [SANDBOX, PYTHON]
-  },
-  {
-    name: 'fuzz',
-    minutes: 4,
-    isConcurrent: true,
-    // Counts bound the searches, because with a time limit a slower rerun would stop before the failing case.
-    command: 'node scripts/fuzz.ts --seed "$SEED" --no-coverage --count 2000 --seconds 600'
-  },
-  {
-    name: 'fuzz-ports',
-    minutes: 5,
-    isConcurrent: true,
-    command: 'node scripts/fuzz-ports.ts --seed "$SEED" --minutes 0'
-  },
-  {
-    name: 'chaos',
-    minutes: 4,
-    isConcurrent: true,
-    command: 'node scripts/chaos.ts --seed "$SEED" --count 3 --seconds 45',
-    // After a signal it ends early, with the exit code 0.
-    mustPrint: /(^seed \d+: \d+ rounds.*?){3}/ms
-  },
-  {
-    name: 'topologies',
-    minutes: 6,
-    isConcurrent: true,
-    command: 'node scripts/nat-lab/main.ts --seed "$SEED" --seeds 2',
-    needs: [ROOT, ...['ip', 'nft', 'curl'].map(program)]
-  },
-  {
-    name: 'drawn-servers',
-    minutes: 5,
-    isConcurrent: true,
-    command: 'node scripts/oracle.ts --seed "$SEED" --seeds 60',
-    needs: [SANDBOX, PYTHON]
-  },
-  {
-    name: 'verdicts',
-    minutes: 5,
-    isConcurrent: true,
-    env: { VITEST_MAX_WORKERS: '2', HP_FIRST_PORT_SHARE: '16' },
-    command: `HP_TIER=quick,ci HP_FAIL_ON_SKIP=1 HP_LONG=1 HP_SEED="$SEED" HP_SEEDS=200 vitest run ${VERDICTS.join(' ')}`,
-    needs: [PYTHON]
-  },
-  {
-    name: 'properties',
-    minutes: 4,
-    isConcurrent: true,
-    env: { VITEST_MAX_WORKERS: '2', HP_FIRST_PORT_SHARE: '18' },
-    command: `HP_TIER=quick,ci HP_SEED="$SEED" vitest run ${PROPERTIES.join(' ')}`,
-    needs: [PYTHON]
-  },
-  simulator('core', 2, 'node scripts/sim/seeds.ts --seed "$SEED" --count 1400'),
-  simulator('search', 1, 'node scripts/sim/search.ts --seed "$SEED" --games 1000')
+export const SEARCHES: Step[] = [
+  ...[...WITH_OPERATIONS, 'succession', 'twins'].map(histories),
+  scriptStep('whole-nodes', 'node scripts/sim/seeds.ts --whole --seed "$SEED" --count 500'),
+  scriptStep('differential', 'node scripts/differential.ts --seed "$SEED" --seeds 1 --nodes 2', SANDBOX, PYTHON),
+  // Counts bound the searches, because with a time limit a slower rerun would stop before the failing case.
+  scriptStep('fuzz', 'node scripts/fuzz.ts --seed "$SEED" --no-coverage --count 2000 --seconds 600'),
+  scriptStep('fuzz-ports', 'node scripts/fuzz-ports.ts --seed "$SEED" --minutes 0'),
+  scriptStep('chaos', CHAOS),
+  scriptStep(
+    'topologies',
+    'node scripts/nat-lab/main.ts --seed "$SEED" --seeds 2',
+    ROOT,
+    ...['ip', 'nft', 'curl'].map(program)
+  ),
+  scriptStep('drawn-servers', 'node scripts/oracle.ts --seed "$SEED" --seeds 60', SANDBOX, PYTHON),
+  scriptStep(
+    'verdicts',
+    `HP_TIER=quick,ci HP_FAIL_ON_SKIP=1 HP_LONG=1 HP_SEED="$SEED" HP_SEEDS=200 ${VITEST} ${VERDICTS.join(' ')}`,
+    PYTHON
+  ),
+  scriptStep('properties', `HP_TIER=quick,ci HP_SEED="$SEED" ${VITEST} ${PROPERTIES.join(' ')}`, PYTHON),
+  scriptStep('core', 'node scripts/sim/seeds.ts --seed "$SEED" --count 1400'),
+  scriptStep('search', 'node scripts/sim/search.ts --seed "$SEED" --games 1000')
 ]
-
-export const SEARCHES: Step[] = PLANS.map(toStep)

@@ -1,19 +1,21 @@
 /** The steps of the release check. None draws a seed, so each run plays the same scenes. */
 import { affects, checkOfTest } from '../../test/helpers/areas.ts'
 import { tierOf } from '../../test/helpers/tiers.ts'
-import { CGROUP_V1, COMMITTED, HISTORY, LONG_NEEDS, MALLOC_DEBUG, MICROMAMBA, ROOT, SANDBOX, X64 } from './needs.ts'
-import { type Plan, toStep } from './plan.ts'
-import type { DependsOn, Step } from './runner.ts'
+import { TEST_FILES } from '../../test/helpers/used-files.ts'
+import { COMMITTED, HISTORY, MALLOC_DEBUG, MICROMAMBA, OWN_CHECKOUT, ROOT, SANDBOX } from './needs.ts'
 import { SEARCHES } from './searches.ts'
 import { KNOWN_SEEDS } from './seeds.ts'
-import { dealOtherFiles, SERIAL_PARTS } from './test-files.ts'
+import { type Step, scriptStep, VITEST } from './step.ts'
 
-const dependenciesOf =
-  (test: string): DependsOn =>
-  (file) =>
-    affects(file, checkOfTest(test))
-
-const isQuickTest: DependsOn = (file) => tierOf(file) === 'quick'
+/** It installs and builds anew, so nothing can run beside it. It goes on without a package that it cannot install. */
+const GATE: Step = {
+  name: 'ci',
+  command: `HP_LONG_FOLLOWS=1 .ci/run 2>&1 | tee "$SCRATCH/log"
+  if grep '^Missing: ' "$SCRATCH/log"; then exit 1; fi`,
+  dependsOn: () => true,
+  alone: 'first',
+  needs: [ROOT, SANDBOX, HISTORY, MICROMAMBA]
+}
 
 /**
  * Packing builds anew, which would take the program away from the step beside this one.
@@ -23,78 +25,39 @@ const CHECK_INSTALL = `git clone --quiet . "$SCRATCH/checkout"
   mkdir "$SCRATCH/checkout/node_modules"
   cp -a node_modules/{*,.bin,.package-lock.json} "$SCRATCH/checkout/node_modules"
   cd "$SCRATCH/checkout"
-  for major in 11 12; do node scripts/check-install.ts --npm "$major"; done`
+  node scripts/check-install.ts --npm 12`
 
-interface Workers {
-  /** Vitest's flag for this does not reach its projects. */
-  count: number
-  /**
-   * Steps beside each other must not share ports.
-   * It is left out for tests that listen only in namespaces of their own.
-   */
-  firstPortShare?: number
+/** With these variables, glibc aborts at a write past a block, be it by our native code, a library or Node.js. */
+const HEAP_CHECK = scriptStep(
+  'heap-check',
+  `MALLOC_CHECK_=3 LD_PRELOAD=libc_malloc_debug.so.0 HP_TIER=quick ${VITEST}`,
+  MALLOC_DEBUG
+)
+
+/** It depends on the same files as the search that has found the seeds. */
+function replay(search: string, seeds: number[], script: string): Step {
+  const step = scriptStep(search, `for seed in ${seeds.join(' ')}; do node ${script} --seed "$seed" --count 1; done`)
+  return { ...step, name: `${search}-known` }
 }
 
-function longTests(name: string, minutes: number, files: string[], { count, firstPortShare }: Workers): Plan {
-  const settings = 'HP_SEED="$SEED" HP_TIER=long HP_FAIL_ON_SKIP=1 HP_TIMES="$RESULTS/long.times"'
+function longTest(file: string): Step {
+  const check = checkOfTest(file)
   return {
-    name: `long-${name}`,
-    minutes,
-    isConcurrent: files !== SERIAL_PARTS.alone,
-    workers: count,
-    env: {
-      VITEST_MAX_WORKERS: `${count}`,
-      ...(firstPortShare !== undefined && { HP_FIRST_PORT_SHARE: `${firstPortShare}` })
-    },
-    command: `${settings} HP_PASSED="$PASSED" vitest run $FILES`,
-    dependsOn: () => false,
-    files: Object.fromEntries(files.map((file) => [file, dependenciesOf(file)])),
-    needs: LONG_NEEDS
+    name: file.replace(/^test\/|\.test\.ts$/g, ''),
+    command: `HP_SEED="$SEED" HP_TIER=long HP_FAIL_ON_SKIP=1 ${VITEST} ${file}`,
+    dependsOn: (changed) => affects(changed, check),
+    ...(file.startsWith('test/long/alone/') && { alone: 'last' }),
+    needs: [ROOT, OWN_CHECKOUT]
   }
 }
 
-/** Any of the concurrent steps may run beside each other. */
-const PLANS: Plan[] = [
-  { name: 'install', minutes: 12, isConcurrent: true, command: CHECK_INSTALL, needs: [COMMITTED] },
-  {
-    name: 'heap-check',
-    minutes: 5,
-    isConcurrent: true,
-    workers: 2,
-    env: { VITEST_MAX_WORKERS: '2', HP_FIRST_PORT_SHARE: '12' },
-    // With this, glibc aborts at a write past a block, be it by our native code, a library or Node.js.
-    command: `export MALLOC_CHECK_=3 LD_PRELOAD=libc_malloc_debug.so.0
-  HP_TIER=quick vitest run`,
-    dependsOn: (file) => isQuickTest(file) || affects(file, { name: 'step:heap-check', entries: ['vitest.config.ts'] }),
-    needs: [MALLOC_DEBUG]
-  },
-  longTests('load', 30, SERIAL_PARTS.load, { count: 1, firstPortShare: 1 }),
-  longTests('releases', 40, SERIAL_PARTS.releases, { count: 1, firstPortShare: 0 }),
-  { ...longTests('containers', 36, SERIAL_PARTS.containers, { count: 2 }), needs: [...LONG_NEEDS, CGROUP_V1] },
-  { ...longTests('kernel', 15, SERIAL_PARTS.kernel, { count: 1 }), needs: [...LONG_NEEDS, X64] },
-  ...dealOtherFiles(4).map((files, part) =>
-    longTests(`${part + 1}`, 40, files, { count: 2, firstPortShare: 4 + 2 * part })
-  ),
-  longTests('alone', 6, SERIAL_PARTS.alone, { count: 1, firstPortShare: 0 }),
-  {
-    name: 'ci',
-    minutes: 20,
-    command: '.ci/run',
-    dependsOn: () => true,
-    needs: [ROOT, SANDBOX, HISTORY, MICROMAMBA],
-    mustNotPrint: /^Missing: .*/m
-  }
+export const RELEASE_STEPS: Step[] = [
+  GATE,
+  scriptStep('install', CHECK_INSTALL, COMMITTED),
+  { ...HEAP_CHECK, dependsOn: (file) => tierOf(file) === 'quick' || HEAP_CHECK.dependsOn(file) },
+  replay('core', KNOWN_SEEDS.core, 'scripts/sim/seeds.ts'),
+  replay('whole-nodes', KNOWN_SEEDS.wholeNodes, 'scripts/sim/seeds.ts --whole'),
+  ...TEST_FILES.filter((file) => tierOf(file) === 'long').map(longTest)
 ]
-
-/** Returns the step that plays each known seed of a search, if it has any. */
-function replayOf({ mustPrint: _, ...step }: Step): Step[] {
-  const known = KNOWN_SEEDS[step.name]
-  if (known === undefined) return []
-  const script = step.command.split(' ')[1]
-  const command = `for seed in ${known.seeds.join(' ')}; do node ${script} --seed "$seed" ${known.options}; done`
-  return [{ ...step, name: `${step.name}-known`, minutes: known.minutes, command }]
-}
-
-export const RELEASE_STEPS: Step[] = [...SEARCHES.flatMap(replayOf), ...PLANS.map(toStep)]
 
 export const STEPS: Step[] = [...SEARCHES, ...RELEASE_STEPS]

@@ -29,6 +29,15 @@ const isFile = remembered((path) => {
 
 export const textOf = (file: string): string => (isFile(file) ? readFileSync(new URL(file, ROOT), 'utf8') : '')
 
+/** The files of CI that a long file imports, to run them with all their seeds and cases. */
+export function importedByLongTier(): string[] {
+  return TEST_FILES.filter((file) => file.startsWith('test/long/')).flatMap((file) =>
+    (textOf(file).match(/(?<=^import ').*\.test\.ts(?='$)/gm) ?? []).map((path) =>
+      posix.join(posix.dirname(file), path)
+    )
+  )
+}
+
 const filesNamedIn = remembered((file): string[] => {
   if (!IS_FOLLOWED.test(file)) return []
   const paths = textOf(file).match(PATH) ?? []

@@ -5,10 +5,9 @@ import { STEPS } from '../../scripts/release/steps.ts'
 import { AREAS, isNamedBy } from '../helpers/areas.ts'
 import { TEST_FILES } from '../helpers/used-files.ts'
 
-/** The steps and the long test files of the release list, each with what it depends on. */
-const CHECKS = STEPS.flatMap(({ name, dependsOn, files = { [name]: dependsOn } }) => Object.entries(files))
+const CHECKS = STEPS.map(({ name, dependsOn }) => [name, dependsOn] as const)
 const selectedBy = (file: string): string[] =>
-  CHECKS.filter(([, dependsOn]) => dependsOn(file)).map(([name]) => name.replace(/^test\/long\/|\.test\.ts$/g, ''))
+  CHECKS.filter(([, dependsOn]) => dependsOn(file)).map(([name]) => name.replace(/^long\//, ''))
 
 it('each entry of the areas matches a file or a step, and no area hides a later one', () => {
   const starts = AREAS.flatMap(({ files }) => files)
@@ -37,8 +36,8 @@ it.each([
   ['src/cli/debug/replay/replay.ts', 'releases/old-adapters'],
   ['scripts/bundle.mjs', 'install'],
   ['src/engine/replication/execution/executor.ts', 'operator/accidents'],
-  ['src/engine/replication/driver/journal-format.ts', 'fuzz-known'],
-  ['src/users/http/body.ts', 'fuzz-ports-known'],
+  ['src/engine/replication/driver/journal-format.ts', 'fuzz'],
+  ['src/users/http/body.ts', 'fuzz-ports'],
   ['src/operator/backup/new.ts', 'engine/power-cut'],
   ['src/users/webhooks/new.ts', 'engine/histories'],
   ['test/unit/storage/state/long-paths.test.ts', 'heap-check'],
@@ -53,8 +52,8 @@ it.each([
 })
 
 it('a test file selects only what runs it', () => {
-  expect(selectedBy('test/long/engine/absence.test.ts')).toEqual(['engine/absence', 'ci'])
-  expect(selectedBy('test/process/rolling-update.test.ts')).toEqual(['releases/all-releases', 'ci'])
+  expect(selectedBy('test/long/engine/absence.test.ts')).toEqual(['ci', 'engine/absence'])
+  expect(selectedBy('test/process/rolling-update.test.ts')).toEqual(['ci', 'releases/rolling-update'])
   expect(selectedBy('src/engine/README.md')).toEqual(['ci'])
 })
 

@@ -1,18 +1,18 @@
 import { execFileSync, spawnSync } from 'node:child_process'
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempDisposableSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { describe, expect, it, onTestFinished } from 'vitest'
-import { CGROUP_V1 } from '../../scripts/release/needs.ts'
-import { inRunningOrder, Runner, type RunnerOptions, type Step } from '../../scripts/release/runner.ts'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { type Cost, Costs } from '../../scripts/release/costs.ts'
+import { type QueueOptions, runQueue } from '../../scripts/release/queue.ts'
+import { Runner, type RunnerOptions } from '../../scripts/release/runner.ts'
 import { SEARCHES } from '../../scripts/release/searches.ts'
-import { KNOWN_SEEDS } from '../../scripts/release/seeds.ts'
+import { findSteps, type Step } from '../../scripts/release/step.ts'
 import { RELEASE_STEPS, STEPS } from '../../scripts/release/steps.ts'
 import { needs } from '../helpers/needs.ts'
-import { PORT_SHARES } from '../helpers/port-shares.ts'
 import { writeTree } from '../helpers/trees.ts'
-import { TEST_FILES } from '../helpers/used-files.ts'
+import { importedByLongTier, TEST_FILES } from '../helpers/used-files.ts'
 import { waitUntil } from '../helpers/wait.ts'
 
 const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
@@ -23,7 +23,6 @@ const under =
 const step = (name: string, command: string, more: Partial<Step> = {}): Step => ({
   name,
   command,
-  minutes: 1,
   dependsOn: under('src/'),
   ...more
 })
@@ -42,15 +41,16 @@ function makeCheckout() {
   onTestFinished(() => rmSync(base, { recursive: true, force: true }))
   const root = writeTree(join(base, 'checkout'), { 'src/a.ts': 'a', 'test/a.ts': 'a' })
   execFileSync('git', ['init', '--quiet'], { cwd: root })
-  const open = (options: Partial<RunnerOptions> = {}) =>
-    new Runner({
-      root,
-      cache: join(base, 'cache'),
-      concurrency: 2,
-      say() {},
-      signal: new AbortController().signal,
-      ...options
-    })
+  function open(options: Partial<RunnerOptions> = {}) {
+    const { signal = new AbortController().signal } = options
+    const runner = new Runner({ root, cache: join(base, 'cache'), hangMs: 60_000, signal, ...options })
+    const run = async (step: Step, lane: number) => void (await runner.run(step, lane))
+    return {
+      resultOf: (step: Step) => runner.resultOf(step),
+      logOf: (step: Step) => readFileSync(runner.pathOf(step, 'log'), 'utf8'),
+      run: (steps: Step[]) => runQueue(steps, { cores: 1, costOf: () => ({ cpu: 1, duration: 1 }), run, signal })
+    }
+  }
   const commit = () => {
     const script = 'git add . && git -c user.name=a -c user.email=a@example.org commit -qm a && git rev-parse HEAD'
     return execFileSync('sh', ['-c', script], { cwd: root, encoding: 'utf8' }).slice(0, 8)
@@ -61,18 +61,30 @@ function makeCheckout() {
 describe('the runner', needs('git', hasGit()), () => {
   it('passes only a step that has run whole, and goes on after the others', async () => {
     const { open, statusOf } = makeCheckout()
+    const good = step('long/good', 'echo "share $HP_FIRST_PORT_SHARE"; echo note >&2')
     const steps = [
       step('fails', 'false | cat\ntrue'),
       step('killed', 'kill -9 $$'),
-      step('hangs', 'sleep 600', { minutes: 0.0001 }),
       step('lacks', 'true', { needs: [{ what: 'a tool', probe: 'false' }] }),
-      step('skips', 'echo NOT checked', { mustNotPrint: /NOT checked/ }),
-      step('ends-early', 'echo seed 2', { mustPrint: /seed 3/ }),
-      step('good', 'echo seed 3; echo note >&2', { mustPrint: /seed 3/ })
+      good
     ]
     await open().run(steps)
-    expect(steps.map(statusOf)).toEqual(['failed', 'failed', 'failed', 'cannot run', 'cannot run', 'failed', 'passed'])
-    expect(readFileSync(join(open().dir, 'good.log'), 'utf8')).toBe('seed 3\nnote\n')
+    expect(steps.map(statusOf)).toEqual(['failed', 'failed', 'cannot run', 'passed'])
+    expect(open().logOf(good)).toBe('share 0\nnote\n')
+  })
+
+  it('fails a step that hangs', async () => {
+    const { open } = makeCheckout()
+    const hangs = step('hangs', 'sleep 600')
+    await open({ hangMs: 5 }).run([hangs])
+    expect(open().resultOf(hangs)).toMatchObject({ status: 'failed', why: 'it hangs' })
+  })
+
+  it("counts the CPU time of a step's descendants", async () => {
+    const { open } = makeCheckout()
+    const busy = step('busy', `sh -c '"${process.execPath}" -e "while (process.cpuUsage().user < 300000);"; true'`)
+    await open().run([busy])
+    expect(open().resultOf(busy)?.cpu).toBeGreaterThan(0.25)
   })
 
   it('keeps a result for the sources and the command that it ran with, whatever else changes', async () => {
@@ -125,42 +137,6 @@ describe('the runner', needs('git', hasGit()), () => {
     expect(open().resultOf(seeded)?.seed).toBe(later[1])
   })
 
-  it('repeats only the files that have not passed on these sources, and says so', async () => {
-    const { root, open } = makeCheckout()
-    const files = { one: under('test/one'), two: under('test/two') }
-    const command = `echo $FILES >> runs
-      for file in $FILES; do if grep -q good "test/$file"; then echo "$file" >> "$PASSED"; fi; done`
-    const tests = step('tests', command, { files, dependsOn: under('src/', 'test/a.ts') })
-    const runAfter = async (edits: Record<string, string>) => {
-      writeTree(root, edits)
-      await open().run([tests])
-      const { status, why } = open().resultOf(tests) ?? {}
-      return [readFileSync(join(root, 'runs'), 'utf8').trim().split('\n').at(-1), status, why]
-    }
-    const failed = ['failed', '1 of 2 files have not passed']
-    expect(await runAfter({ 'test/one': 'good', 'test/two': 'bad' })).toEqual(['one two', ...failed])
-    expect(await runAfter({})).toEqual(['two', ...failed])
-    expect(await runAfter({ 'test/a.ts': 'a helper' })).toEqual(['one two', ...failed])
-    expect(await runAfter({ 'src/a.ts': 'a fix' })).toEqual(['one two', ...failed])
-    open().forgetFiles(tests)
-    expect(await runAfter({})).toEqual(['one two', ...failed])
-    expect(await runAfter({ 'test/two': 'good' })).toEqual(['two', 'passed', '1 of 2 files passed earlier, on +'])
-    open().forgetFiles(tests)
-    expect(await runAfter({})).toEqual(['one two', 'passed', ''])
-    expect(await runAfter({ 'test/one': 'bad' })).toEqual(['one', ...failed])
-    tests.command += ' # with other settings'
-    expect(await runAfter({})).toEqual(['one two', ...failed])
-  })
-
-  it('counts no file of a run that failed for another reason', async () => {
-    const { root, open, statusOf } = makeCheckout()
-    const files = { one: under('test/'), two: under('test/') }
-    const tests = step('tests', 'echo $FILES >> runs; printf "%s\\n" $FILES > "$PASSED"; false', { files })
-    await open().run([tests, tests])
-    expect(statusOf(tests)).toBe('failed')
-    expect(readFileSync(join(root, 'runs'), 'utf8')).toBe('one two\none two\n')
-  })
-
   it('counts no step during or before which the sources were edited', async () => {
     const { root, open, statusOf } = makeCheckout()
     const steps = [step('edits', 'echo b > src/a.ts'), step('on-a-stale-build', 'true')]
@@ -184,55 +160,98 @@ describe('the runner', needs('git', hasGit()), () => {
     const running = open({ signal: interruption.signal }).run([waits, next])
     await waitUntil('the step', () => existsSync(join(root, 'begun')))
     // This is what a killed run would leave.
-    expect(statusOf(waits)).toBeUndefined()
+    expect(statusOf(waits)).toBe('interrupted')
     interruption.abort()
     await running
     expect([waits, next].map(statusOf)).toEqual(['interrupted', undefined])
   })
+})
 
-  it('runs only so many concurrent steps at a time, and any other alone', async () => {
-    const { root, open } = makeCheckout()
-    const until = (name: string) => `until grep -q ${name} order; do sleep 0.02; done`
-    const isConcurrent = true
-    await open().run([
-      step('a', `echo a-begins >> order; ${until('c-ends')}; echo a-ends >> order`, { isConcurrent }),
-      step('b', `${until('a-begins')}; echo b-ends >> order`, { isConcurrent }),
-      step('c', 'echo c-ends >> order', { isConcurrent }),
-      step('alone', 'echo alone-ends >> order'),
-      step('d', 'echo d-ends >> order', { isConcurrent })
-    ])
-    expect(readFileSync(join(root, 'order'), 'utf8')).toBe('a-begins\nb-ends\nc-ends\na-ends\nalone-ends\nd-ends\n')
-  })
+describe('the queue', () => {
+  type Plan = [name: string, duration: number, load: number, alone?: Step['alone']]
 
-  it('counts each worker of a step', async () => {
-    const said: string[] = []
-    const steps = [2, 1, 2].map((workers, at) => step(`s${at}`, 'true', { isConcurrent: true, workers }))
-    await makeCheckout()
-      .open({ say: (line) => said.push(line.replace(/,.*/, '')) })
-      .run(steps)
-    expect(said).toEqual(steps.flatMap(({ name }) => [`${name}: begins`, `${name}: passed`]))
-  })
-
-  it('gives a free worker to a later step, but not to one behind a step that runs alone', async () => {
+  /** Plays steps on two cores and a clock of its own, and returns when each has begun, and in which lane. */
+  async function play(plans: Plan[], limit?: number): Promise<string[]> {
+    onTestFinished(() => void vi.useRealTimers())
+    vi.useFakeTimers({ now: 0 })
+    const costs = new Map(plans.map(([name, duration, load]) => [name, { duration, cpu: duration * load }]))
     const begun: string[] = []
-    const isConcurrent = true
-    await makeCheckout()
-      .open({ concurrency: 3, say: (line) => begun.push(...(line.match(/^\w+(?=: begins)/) ?? [])) })
-      .run([
-        step('first', 'true', { isConcurrent }),
-        step('wide', 'true', { isConcurrent, workers: 3 }),
-        step('narrow', 'true', { isConcurrent }),
-        step('alone', 'true'),
-        step('last', 'true', { isConcurrent })
-      ])
-    expect(begun).toEqual(['first', 'narrow', 'wide', 'alone', 'last'])
+    const options: QueueOptions = {
+      cores: 2,
+      signal: new AbortController().signal,
+      costOf: ({ name }) => costs.get(name) as Cost,
+      secondsLeft: limit === undefined ? undefined : () => limit - Date.now(),
+      run(each, lane) {
+        begun.push(`${each.name} at ${Date.now()} in ${lane}`)
+        return new Promise((resolve) => setTimeout(resolve, options.costOf(each).duration))
+      }
+    }
+    const steps = plans.map(([name, , , alone]) => step(name, '', { alone }))
+    await Promise.all([runQueue(steps, options), vi.runAllTimersAsync()])
+    return begun
+  }
+
+  it('runs the gate first and alone, then the longest steps, and last those that need the machine', async () => {
+    const plans: Plan[] = [
+      ['flood', 90, 1, 'last'],
+      ['short', 10, 1],
+      ['long', 50, 1],
+      ['middle', 20, 1],
+      ['gate', 5, 1, 'first']
+    ]
+    expect(await play(plans)).toEqual([
+      'gate at 0 in 0',
+      'long at 5 in 0',
+      'middle at 5 in 1',
+      'short at 25 in 1',
+      'flood at 55 in 0'
+    ])
+  })
+
+  it('keeps heavy steps apart, lets a light one pass, and runs one that is too heavy for the machine', async () => {
+    const plans: Plan[] = [
+      ['heavy', 50, 1.5],
+      ['huge', 40, 6],
+      ['also heavy', 30, 1.5],
+      ['light', 20, 0.7]
+    ]
+    expect(await play(plans)).toEqual([
+      'heavy at 0 in 0',
+      'light at 0 in 1',
+      'huge at 50 in 0',
+      'also heavy at 90 in 0'
+    ])
+  })
+
+  it('runs at most two steps for each core, however idle they are', async () => {
+    const begun = await play([...'abcde'].map((name) => [name, 10, 0]))
+    expect(begun).toEqual(['a at 0 in 0', 'b at 0 in 1', 'c at 0 in 2', 'd at 0 in 3', 'e at 10 in 0'])
+  })
+
+  it('spends a limited time on the shortest steps, and starts none that would not end', async () => {
+    const plans: Plan[] = [
+      ['long', 25, 2],
+      ['short', 10, 2],
+      ['middle', 20, 2]
+    ]
+    expect(await play(plans, 50)).toEqual(['short at 0 in 0', 'middle at 10 in 0'])
   })
 })
 
-const longFilesOf = ({ command, files = {} }: Step): string[] => [
-  ...Object.keys(files),
-  ...(command.match(/\btest\/long\/\S+/g) ?? [])
-]
+it('costs come from the committed table, then from the last run, and a starved run does not lower a load', () => {
+  using dir = mkdtempDisposableSync(join(tmpdir(), 'hp-release-test-'))
+  writeTree(dir.path, { committed: '  30.0  60.0  a\n  10.0  10.0  b\n' })
+  const open = () => new Costs(join(dir.path, 'committed'), join(dir.path, 'measured'))
+  expect(open().of('a')).toEqual({ cpu: 30, duration: 60 })
+  open().record('a', { cpu: 40, duration: 40 })
+  open().record('b', { cpu: 20, duration: 90 })
+  open().record('new', { cpu: 1, duration: 90 })
+  expect(['a', 'b', 'new'].map((name) => open().of(name))).toEqual([
+    { cpu: 40, duration: 40 },
+    { cpu: 20, duration: 20 },
+    { cpu: 1, duration: 90 }
+  ])
+})
 
 describe('the reports', { timeout: 180_000 }, () => {
   function runTests(files: Record<string, string>, ...filters: string[]) {
@@ -240,26 +259,23 @@ describe('the reports', { timeout: 180_000 }, () => {
     onTestFinished(() => rmSync(root, { recursive: true, force: true }))
     const pathOf = (path: string) => fileURLToPath(new URL(`../../${path}`, import.meta.url))
     writeTree(root, {
-      'vitest.config.mjs': `import { PassReporter } from ${JSON.stringify(pathOf('test/helpers/pass-report.ts'))}
-        import { CrashReporter } from ${JSON.stringify(pathOf('test/helpers/crash-report.ts'))}
+      'vitest.config.mjs': `import { CrashReporter } from ${JSON.stringify(pathOf('test/helpers/crash-report.ts'))}
         import { SkipReporter } from ${JSON.stringify(pathOf('test/helpers/skip-report.ts'))}
         const skips = new SkipReporter({ filesLeftOut: 0, failsOnSkip: true, path: 'skipped.json' })
-        export default { test: { globals: true, reporters: [new PassReporter('passed'), new CrashReporter(), skips] } }`,
+        export default { test: { globals: true, reporters: [new CrashReporter(), skips] } }`,
       'good.test.js': "it('a', () => {})",
       ...files
     })
     const args = [pathOf('node_modules/vitest/vitest.mjs'), 'run', ...filters]
-    return { root, ...spawnSync(process.execPath, args, { cwd: root, encoding: 'utf8' }) }
+    return spawnSync(process.execPath, args, { cwd: root, encoding: 'utf8' })
   }
 
-  it('pass no file with a failure, a skip or a stray error', () => {
-    const { root, stderr } = runTests({
-      'fails.test.js': "it('a', () => {}); it('b', () => expect(1).toBe(2))",
-      'hook.test.js': "it('a', () => {}); afterAll(() => { throw new Error('hook') })",
-      'skips.test.js': "it('a', () => {}); it.skip('b', () => {})",
-      'stray.test.js': "it('a', () => { Promise.reject(new Error('stray')); return new Promise(setImmediate) })"
-    })
-    expect(readFileSync(join(root, 'passed'), 'utf8')).toBe('good.test.js\n')
+  it.each([
+    ['a skip', "it('a', () => {}); it.skip('b', () => {})"],
+    ['a stray error', "it('a', () => { Promise.reject(new Error('stray')); return new Promise(setImmediate) })"]
+  ])('fail a file with %s', (_, text) => {
+    const { status, stderr } = runTests({ 'bad.test.js': text })
+    expect(status).toBe(1)
     expect(stderr).not.toContain('crashed')
   })
 
@@ -267,13 +283,11 @@ describe('the reports', { timeout: 180_000 }, () => {
   const SKIPS_ITSELF = `it('a', ({ skip }) => skip('${LACK}'))`
 
   it('pass no long file that has skipped all its tests, however good the reason', () => {
-    const { root, status, stderr } = runTests({
+    const { status, stderr } = runTests({
       'test/long/early.test.js': `describe('a', { skip: true, meta: { lack: '${LACK}' } }, () => it('b', () => {}))`,
       'test/long/late.test.js': SKIPS_ITSELF,
       'test/long/partly.test.js': `${SKIPS_ITSELF}; it('b', () => {})`
     })
-    const passed = readFileSync(join(root, 'passed'), 'utf8').trim().split('\n')
-    expect(passed.sort()).toEqual(['good.test.js', 'test/long/partly.test.js'])
     expect(stderr).toMatch(/cannot run here.*\n +2 {2}a file system without holes \(long\/early\S+, long\/late\S+\)/)
     expect(status).toBe(1)
   })
@@ -294,8 +308,7 @@ describe('the reports', { timeout: 180_000 }, () => {
 
 describe('the list', () => {
   it('names files that exist, and flags that their scripts take', () => {
-    for (const { command, files = {} } of STEPS) {
-      for (const path of Object.keys(files)) read(path)
+    for (const { command } of STEPS) {
       for (const path of command.match(/\b(?:test|scripts)\/\S+\.ts\b/g) ?? []) read(path)
       for (const [, script = '', words = ''] of command.matchAll(/node (\S+\.ts)(.*)/g)) {
         const source = read(script)
@@ -307,16 +320,25 @@ describe('the list', () => {
   })
 
   it('runs each file of the long tier once', () => {
-    const run = RELEASE_STEPS.flatMap(longFilesOf)
+    const run = RELEASE_STEPS.flatMap(({ command }) => command.match(/\btest\/long\/\S+/g) ?? [])
     expect(run.sort()).toEqual(TEST_FILES.filter((file) => file.startsWith('test/long/')))
     expect(run.length).toBeGreaterThan(100)
   })
 
-  it('starts the longest of the concurrent steps first, and ends with CI', () => {
-    const order = inRunningOrder(STEPS)
-    const minutes = order.slice(0, -2).map((each) => each.minutes)
-    expect(minutes).toEqual(minutes.toSorted((a, b) => b - a))
-    expect(order.slice(-2).map(({ name }) => name)).toEqual(['long-alone', 'ci'])
+  it('leaves to the long tier only files that lose no test there', () => {
+    const files = importedByLongTier()
+    expect(files).toContain('test/process/releases.test.ts')
+    expect(files.filter((file) => /if \(!IS_LONG\)(?! return)|IS_LONG \? \[\]/.test(read(file)))).toEqual([])
+  })
+
+  it('finds steps by name, by a part of their names, and by a path that affects them', () => {
+    const find = (word: string) => findSteps(word, RELEASE_STEPS).map(({ name }) => name)
+    for (const word of ['absence', 'engine/absence', 'test/long/engine/absence.test.ts'])
+      expect(find(word)).toEqual(['long/engine/absence'])
+    expect(find('web')).toContain('long/guides/web-forms')
+    expect(find('web')).not.toContain('long/users/webhooks')
+    expect(find('src/adapters')).toContain('long/releases/old-adapters')
+    expect(find('src/adapters')).not.toContain('long/engine/absence')
   })
 
   it('holds no search, and runs one only with --explore', () => {
@@ -331,43 +353,16 @@ describe('the list', () => {
     expect(list('core', '--explore').stdout).toContain('--seed "$SEED"')
   })
 
-  it('replays each known seed alone', () => {
-    for (const [name, { seeds }] of Object.entries(KNOWN_SEEDS)) {
-      const { command = '' } = RELEASE_STEPS.find((each) => each.name === `${name}-known`) ?? {}
-      const lines = execFileSync('bash', ['-c', `node() { echo "$@"; }; ${command}`], { encoding: 'utf8' })
-      expect(lines.match(/(?<=--seed )\d+/g)?.map(Number)).toEqual(seeds)
-      expect(lines).not.toMatch(/--(count|seeds) (?!1\b)/)
-    }
-  })
-
-  it('has a nightly job for each search, and each step with long files that a runner with cgroup v2 can run', () => {
+  it('has a nightly job for each search, and each long file that a runner with cgroup v2 can run', () => {
     const [, jobs = ''] = /step:\s*\[(.*?)\]/s.exec(read('.github/workflows/nightly.yml')) ?? []
-    const steps = STEPS.filter((each) => SEARCHES.includes(each) || longFilesOf(each).length > 0)
-    const possible = steps.filter((each) => !each.needs?.includes(CGROUP_V1))
-    expect(jobs.match(/[\w-]+/g)).toEqual(possible.map(({ name }) => name))
-  })
-
-  it('gives each worker of the concurrent steps its own ports', () => {
-    // The containers listen only in namespaces of their own, and the virtual machine has no network.
-    const listening = STEPS.filter(({ name }) => !['long-containers', 'long-kernel'].includes(name))
-    const shares = listening
-      .filter(({ isConcurrent, env }) => isConcurrent && env !== undefined)
-      .flatMap(({ env = {} }) => {
-        const { VITEST_MAX_WORKERS: count, HP_FIRST_PORT_SHARE: first } = env
-        return Array.from({ length: Number(count) }, (_, worker) => (Number(first) + worker + 1) % PORT_SHARES)
-      })
-    expect(shares).toEqual([...new Set(shares)])
+    const run = (jobs.match(/[\w/-]+/g) ?? []).flatMap((job) => findSteps(job, STEPS))
+    const wanted = STEPS.filter((each) => SEARCHES.includes(each) || each.name.startsWith('long/'))
+    const possible = wanted.map(({ name }) => name).filter((name) => !/containers\/(compose|kubernetes)/.test(name))
+    expect(run.map(({ name }) => name).sort()).toEqual(possible.sort())
   })
 
   it('is the one of docs/development/releasing.md', () => {
-    const rows = read('docs/development/releasing.md').matchAll(/^\| (`.+`) \| (\d+)/gm)
-    const listed = [...rows].flatMap(([, names = '', minutes]) =>
-      names.split(', ').map((name) => `${name.replaceAll('`', '')} ${minutes}`)
-    )
-    expect(listed).toEqual(
-      [...RELEASE_STEPS, ...SEARCHES]
-        .filter(({ name }) => !name.endsWith('-known'))
-        .map(({ name, minutes }) => `${name} ${minutes}`)
-    )
+    const page = read('docs/development/releasing.md')
+    expect(STEPS.filter(({ name }) => !name.startsWith('long/') && !page.includes(`\`${name}\``))).toEqual([])
   })
 })

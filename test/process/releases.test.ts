@@ -205,13 +205,13 @@ describe.each(listReleases().filter(isInDepth))('the network that release 0.%s h
       expect((await adminRequest(node, '/v1/guests')).map(({ publicKey }) => publicKey)).toEqual(guests)
     }
     if (secret !== undefined) await expectJobAndPrivateEvent(network, secret)
-    if (!IS_LONG) await expectSurface(network, dir, base)
+    if (name === PREVIOUS) await expectSurface(network, dir, base)
     await network.stop()
     await expectSound(dir)
   })
 })
 
-describe.each(IS_LONG ? [] : listReleases())('what release 0.%s has stored', (name) => {
+describe.each(listReleases())('what release 0.%s has stored', (name) => {
   const { exported } = readReleaseSample(name)
 
   it('is an export, which a directory without ledgers takes', async () => {
@@ -695,15 +695,14 @@ describe('the bank that release 0.3 has stored', needsLanguage('python'), () => 
   })
 })
 
-if (!IS_LONG)
-  it('a project as the previous release made it runs with its own library', async () => {
-    const base = await makeTempDir()
-    await unpackRelease(PREVIOUS, base)
-    const args = [MAIN, 'dev', '--once', '--nodes', '1', '--base-port', String(await findFreeRow(10))]
-    const running = promisify(execFile)(process.execPath, args, { cwd: join(base, 'project') })
-    running.child.stdin?.end('add 2\nadd 3\nadd many\nget')
-    await expect(running).rejects.toMatchObject({
-      code: 3,
-      stdout: '2\n5\nerror: send "add <1 to 1000>" or "get"\n5\n'
-    })
+it('a project as the previous release made it runs with its own library', async () => {
+  const base = await makeTempDir()
+  await unpackRelease(PREVIOUS, base)
+  const args = [MAIN, 'dev', '--once', '--nodes', '1', '--base-port', String(await findFreeRow(10))]
+  const running = promisify(execFile)(process.execPath, args, { cwd: join(base, 'project') })
+  running.child.stdin?.end('add 2\nadd 3\nadd many\nget')
+  await expect(running).rejects.toMatchObject({
+    code: 3,
+    stdout: '2\n5\nerror: send "add <1 to 1000>" or "get"\n5\n'
   })
+})

@@ -1,3 +1,2 @@
-// CI runs these tests for the previous release. This tier takes the stored data of every release, and more load.
+// CI runs most of these tests only for the previous release.
 import '../../process/releases.test.ts'
-import '../../process/rolling-update.test.ts'
