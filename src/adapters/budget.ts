@@ -3,7 +3,7 @@
  * user could make a ledger exceed the node's limits on time or output, which would fail everybody's requests.
  */
 import { isUtf8 } from 'node:buffer'
-import { limits } from '../sdk/contract.ts'
+import { limits } from '../sdk/node/api.ts'
 import { openRequestsOf } from './options.ts'
 
 /** The most that a program may answer to one request. */

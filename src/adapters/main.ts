@@ -6,8 +6,9 @@
  *
  * docs/adapters.md is the manual, and protocols/adapters.md the specification.
  */
-import { type Ledger, limits, Refusal, type Request, serve } from '../sdk/contract.ts'
+import { type Ledger, limits, Refusal, type Request } from '../sdk/node/api.ts'
 import { marks } from '../sdk/node/marks.ts'
+import { start as serve } from '../sdk/node/start.ts'
 import { parseArguments } from './arguments.ts'
 import { followStateClock } from './file-clock.ts'
 import { HttpAdapter } from './http/adapter.ts'

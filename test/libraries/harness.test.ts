@@ -131,6 +131,18 @@ describe('the test harness for Node.js', () => {
     expect(() => alice.eventsOn('orders/*')).toThrow(/orders\/placed.*publicevents/)
   })
 
+  it('undoes what a refused request has written to a file', async () => {
+    const source = `import { appendFileSync, readFileSync } from 'node:fs'
+      import { Refusal, serve } from './hp-contract.mjs'
+      serve(({ text }) => {
+        appendFileSync('state/log', text)
+        return text === 'b' ? new Refusal('no') : readFileSync('state/log', 'utf8')
+      })`
+    const alice = (await startNetwork(write('bin/own-file.mjs', source), { validators: 3 })).user('alice')
+    const answers = ['a', 'b', 'c'].map((text) => alice.request(text).catch(({ message }) => message))
+    expect(await Promise.all(answers)).toEqual(['a', 'no', 'ac'])
+  })
+
   it("gives a file's content", async () => {
     const source = `import { randomBytes } from 'node:crypto'
       import { FileAnswer, serve } from './hp-contract.mjs'
@@ -307,6 +319,6 @@ serve((request, ledger) => request.text === 'count' ? ledger.state.get('runs') :
 
 it('the test harness for Python passes its tests', needsLanguage('python'), () => {
   const { status, stderr } = spawnSync('python3', ['-B', '-m', 'unittest', 'bin/test_harness.py'], { cwd: project })
-  expect(String(stderr)).toMatch(/Ran 21 tests.*OK/s)
+  expect(String(stderr)).toMatch(/Ran 22 tests.*OK/s)
   expect(status).toBe(0)
 })

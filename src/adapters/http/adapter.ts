@@ -4,7 +4,7 @@
  * to a server that works on the state (writer.ts), and reads go to one that works on a copy (reader.ts).
  */
 import { rmSync } from 'node:fs'
-import { type Ledger, Refusal, type Request } from '../../sdk/contract.ts'
+import { type Ledger, Refusal, type Request } from '../../sdk/node/api.ts'
 import { running } from '../../sdk/node/ledger-secrets.ts'
 import { LedgerBudget, toAnswer } from '../budget.ts'
 import { isWritable } from '../files.ts'

@@ -2,7 +2,7 @@
  * Builds the answer to an HTTP message: either the server's response with its headers filtered, or the adapter's own
  * error response.
  */
-import { Refusal } from '../../sdk/contract.ts'
+import { Refusal } from '../../sdk/node/api.ts'
 import { running } from '../../sdk/node/ledger-secrets.ts'
 import { measureOutput, roomForAnswer } from '../budget.ts'
 import type { Miss, Received } from './exchange.ts'

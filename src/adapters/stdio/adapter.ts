@@ -6,7 +6,7 @@
 
 import { isUtf8 } from 'node:buffer'
 import { rmSync } from 'node:fs'
-import { type Ledger, Refusal, type Request } from '../../sdk/contract.ts'
+import { type Ledger, Refusal, type Request } from '../../sdk/node/api.ts'
 import { running } from '../../sdk/node/ledger-secrets.ts'
 import { LedgerBudget, toAnswer } from '../budget.ts'
 import { FileChanges, fileClock, nextFileTime } from '../changes.ts'

@@ -3,7 +3,7 @@
  * split by the quoting rules of a POSIX shell, or is a JSON array. Nothing is expanded, and no shell parses the result.
  */
 import { isUtf8 } from 'node:buffer'
-import { Refusal } from '../../sdk/contract.ts'
+import { Refusal } from '../../sdk/node/api.ts'
 
 /** Every kernel must take what passes, or the start would fail on some nodes only. Linux takes 128 KiB for one argument. */
 export const LINE_BYTES_MAX = 120 * 1024

@@ -6,7 +6,8 @@
  *
  * Each request is atomic. If its handler throws, its changes to the key-value state, the database, the files, the
  * outputs and the events are undone, the user gets an error, and the other requests go on. The text of an unexpected
- * error never reaches an output, because it may differ between nodes.
+ * error never reaches an output, because it may differ between nodes. Files that the handler has written itself are
+ * undone by the node (rerun.ts).
  *
  * one-shot.ts, resident.ts and the test harness supply the inputs and deliver the outputs.
  */
@@ -36,8 +37,10 @@ import { ANNOUNCE, Announcements } from './lists/announcements.ts'
 import { type BudgetFacts, marks } from './marks.ts'
 import { checkMigrations, MigrationFailure, prepareMigrations } from './migration-sums.ts'
 import { Outputs, SHARE } from './outputs.ts'
+import { OwnWrites } from './own-writes.ts'
 import { type Line, Party } from './party.ts'
 import { requestOf } from './request.ts'
+import { Abandoned, notesOf } from './rerun.ts'
 import { runStep } from './run-step.ts'
 import { Store } from './state.ts'
 import { countMigrations, MIGRATIONS } from './state-files.ts'
@@ -131,7 +134,11 @@ export class Execution {
   readonly #party: Party
   readonly #jobs: Jobs
   readonly #ledger: Ledger
+  readonly #ownWrites = new OwnWrites()
+  #notes: ReturnType<typeof notesOf> | undefined
   #request: object | null = null
+  #requestCount = 0
+  #draws = 0
 
   constructor(job: Job, contract: Contract) {
     const { facts } = job
@@ -170,7 +177,6 @@ export class Execution {
       checkPrivateEvents('announce')
       this.#announcements.add(members, topic, row)
     }
-    let draws = 0
     const ledger: Omit<Ledger, 'db'> = {
       time: Number(facts.time),
       hash: facts.lcl,
@@ -181,7 +187,10 @@ export class Execution {
       files,
       party: this.#party,
       random: () => {
-        const digest = loadBuiltin('node:crypto').createHash('sha256').update(`${facts.lcl}:${draws++}`).digest()
+        const digest = loadBuiltin('node:crypto')
+          .createHash('sha256')
+          .update(`${facts.lcl}:${this.#draws++}`)
+          .digest()
         return Number(digest.readBigUInt64BE() >> 11n) / 2 ** 53
       },
       send: (user, value) => {
@@ -286,7 +295,7 @@ export class Execution {
       ticks: clock?.input ?? '',
       hasRequests,
       hasOnLedger: Boolean(this.#contract.onLedger),
-      transact: (name, work) => this.#transact(`job ${name}`, () => work(this.#ledger)),
+      transact: (name, work) => this.#transact(`job ${name}`, () => this.#watch(() => work(this.#ledger))),
       partyOutcome: (hasFailed) => this.#party.outcomeOfJob(hasFailed),
       // Jobs that wait keep requests out, which is worse than a signal in place of rows.
       hasRoom: () => !this.#outputs.isHalfFull && (hasRequests || this.#announcements.hasRoom),
@@ -314,6 +323,9 @@ export class Execution {
         if (++count > limits.userMessages) throw new Refusal('too many messages in one ledger')
         if (stopped !== undefined) throw new Refusal(stopped)
         if (atGate !== null) return verdictOf(() => this.#judge(user, payload))
+        return readOnly ? callHandler() : this.#watch(callHandler)
+      }
+      const callHandler = (): unknown => {
         if (!readOnly && !isRaw && payload?.startsWith(UPLOAD_MARK)) return this.#serveUpload(user, payload)
         const [request, check] = requestOf(user, payload, readOnly)
         checkUse = check
@@ -366,6 +378,20 @@ export class Execution {
     return this.#uploads.serve(user, payload, withFile(mayUpload), this.#readOnly ? null : withFile(handle))
   }
 
+  /** Calls the program's code for a request or a job, unless an earlier run of this execution has noted its refusal. */
+  #watch(work: () => unknown): unknown {
+    // An adapter notes the writes of its program in a form of its own.
+    if (marks.proposedMs !== 0) return work()
+    this.#notes ??= notesOf(this.#job.facts)
+    const note = this.#notes.get(this.#requestCount)
+    if (note !== undefined) {
+      this.#draws = note.draws
+      throw new Refusal(note.text)
+    }
+    this.#ownWrites.beginRequest()
+    return work()
+  }
+
   /** Runs one request, and undoes its effects if `work` or `finish` fails. `what` names it in the log. */
   async #transact(
     what: string | (() => string),
@@ -376,6 +402,7 @@ export class Execution {
     let refusal: Refusal | null = null
     this.#party.nextRequest()
     this.#request = {}
+    this.#requestCount++
     try {
       const result = origin.run(this.#request, work)
       const value = isPromise(result) ? await settled(result) : result
@@ -391,6 +418,11 @@ export class Execution {
     this.#jobs.endRequest(refusal === null)
     this.#fileDisk.endRequest(refusal === null)
     this.#transaction.endRequest(refusal === null)
+    const isWatched = this.#ownWrites.endRequest()
+    if (refusal !== null && isWatched && this.#ownWrites.haveHappened) {
+      const note = { request: this.#requestCount, text: refusal.message, draws: this.#draws }
+      throw new Abandoned(typeof what === 'string' ? what : 'a request', note)
+    }
     return refusal
   }
 

@@ -1,7 +1,8 @@
 """The `Ledger` that a handler gets, which also runs the requests of one ledger or read for serving.py.
 
 Each request is atomic. If its handler raises an error, its changes to the key-value state, the database, the files, the
-outputs and the events are undone, the user gets an error, and the other requests go on.
+outputs and the events are undone, the user gets an error, and the other requests go on. Files that the handler has written
+itself are undone by the node (own_writes.py).
 """
 
 import sys
@@ -18,6 +19,7 @@ from .limits import Limits, Refusal
 from .lines import _Channel, _DescriptorLine
 from .marks import _Marks
 from .migration_sums import _find_moved_migration
+from .own_writes import _Abandoned, _notes_of, _OwnWrites
 from .party import PartyLine
 from .party_record import _encode_record
 from .cache import _Cache
@@ -70,7 +72,9 @@ class Ledger:
         self._file_writes: list[bytes | memoryview] = []
         self._is_in_request = False
         self._on_ledger_failure: str | None = None  # For the test harness.
-        self._draws = self._output_bytes = 0
+        self._draws = self._output_bytes = self._request_count = 0
+        self._own_writes = None if self._read_only else _OwnWrites()
+        self._notes = _notes_of(facts)
         # Outputs are held back, so that the writes of a failed request can be withdrawn.
         self._outputs = {user: bytearray() for user in self.users}
         self._writes: list[tuple[str, int]] = []
@@ -149,6 +153,7 @@ class Ledger:
 
     def _run_jobs(self, sender: int, ticks: bytes, has_requests: bool, has_on_ledger: bool) -> bool:
         def call(begin: Callable, job: _Scheduled) -> None:
+            self._watch()
             # A returned error fails, as it does from a handler.
             if isinstance(result := _refuse_coroutine(begin(job)(Job(job.name.partition("/")[2], job.time), self)), Exception):
                 raise result
@@ -234,12 +239,21 @@ class Ledger:
         output += data
         return True
 
+    def _watch(self) -> None:
+        """Precedes the program's code for a request or a job, and repeats a refusal that an earlier run has noted."""
+        if note := self._notes.get(self._request_count):
+            self._draws = note["draws"]
+            raise Refusal(note["text"])
+        if self._own_writes:
+            self._own_writes.begin_request()
+
     def _transact(self, what: str | Callable[[], str], work: Callable[[], object]) -> Refusal | None:
         """Runs one request, and undoes its effects if it fails. `what` names it in the log."""
         output_bytes, self._writes, refusal = self._output_bytes, [], None
         event_bytes, event_count = len(self._events), self._event_count
         self.party._next_request()
         self._is_in_request = True
+        self._request_count += 1
         try:
             work()
             self._transaction.confirm_request()
@@ -255,6 +269,8 @@ class Ledger:
         self._jobs.end_request(refusal is None)
         self._file_disk.end_request(refusal is None)
         self._transaction.end_request(refusal is None)
+        if self._own_writes and self._own_writes.end_request(refusal is not None):
+            raise _Abandoned(what if isinstance(what, str) else "a request", self._request_count, str(refusal), self._draws)
         return refusal
 
     def _refusal_of(self, error: BaseException, what: str | Callable[[], str]) -> Refusal:
@@ -310,6 +326,7 @@ class Ledger:
                 raise Refusal("too many messages in one ledger")
             if payload is None:
                 raise Refusal("malformed frame")
+            self._watch()
             value: object
             if at_gate:
                 value = judge(payload)

@@ -4,6 +4,7 @@ It has no consensus: for each ledger, it runs the contract once for each validat
 outputs and states. A difference fails the test as nondeterminism.
 """
 
+import base64
 import fnmatch
 import functools
 import json
@@ -309,6 +310,13 @@ class Network:
 
     def _execute_all(self, inputs: dict[str, bytes], instead: dict, private_files: list[dict]) -> tuple[tuple[dict, dict], bool]:
         """Returns the outputs and the state on which the honest validators agree, and whether they have used the party line."""
+        undone: list[dict] = []
+        while isinstance(result := self._execute_once(inputs, instead, private_files, undone), bytes):
+            undone.append({"note": base64.b64encode(result).decode()})
+        return result
+
+    def _execute_once(self, inputs: dict[str, bytes], instead: dict, private_files: list[dict], undone: list[dict]) -> tuple[tuple[dict, dict], bool] | bytes:
+        """Returns the library's note if it has abandoned the execution, to have a failed request's files undone."""
         stage, users = _Stage(self.validators), sorted(self._users)
         # Named users are served in the order of their seeds. Projects' tests may rely on it.
         order = sorted(range(len(users)), key=lambda place: self._users[users[place]].seed or bytes.fromhex(users[place]))
@@ -319,7 +327,7 @@ class Network:
                 os.chdir(folders[index])
 
             def run(seat: _Seat) -> tuple[dict, dict]:
-                facts = {**self._facts_of(seat.index), "events": True, "privateEvents": 1, "order": order}
+                facts = {**self._facts_of(seat.index), "events": True, "privateEvents": 1, "order": order, "undone": undone}
                 outputs = self._program.execute(facts, users, inputs, seat, instead)
                 return outputs, _read_files(folders[seat.index] / "state")
 
@@ -331,6 +339,10 @@ class Network:
         finished = []
         for result in results:
             if isinstance(result, BaseException):
+                if isinstance(note := getattr(result, "note", None), bytes):
+                    if not stage.has_messages:
+                        return note
+                    raise LedgerFailed("a request or job has failed after writing into state/, in a ledger that used the party line: check before you write")
                 raise LedgerFailed(str(result)) from result
             finished.append(result)
             if difference := _describe_difference(finished[0], result):

@@ -41,6 +41,23 @@ interface Outcome {
   hasUsedPartyLine: boolean
 }
 
+type Undone = NonNullable<Facts['undone']>
+
+/** The program's library has abandoned an execution, to have a failed request's files undone. */
+class RerunWanted extends Error {
+  note = ''
+}
+
+/** The library is the program's own copy, so its error is known only by its note. */
+function asRerun(error: unknown, hasUsedPartyLine: boolean): unknown {
+  const { note } = Object(error)
+  if (typeof note !== 'string') return error
+  if (!hasUsedPartyLine) return Object.assign(new RerunWanted(), { note })
+  return new Error(
+    'a request or job has failed after writing into state/, in a ledger that used the party line: check before you write'
+  )
+}
+
 function describeDifference(one: Outcome, other: Outcome): string | null {
   const findIn = (a: Map<string, unknown>, b: Map<string, unknown>) =>
     [...a.keys(), ...b.keys()].find((key) => !isDeepStrictEqual(a.get(key), b.get(key)))
@@ -356,10 +373,26 @@ export class SimulatedNetwork implements TestNetwork {
   }
 
   /** Returns the outcomes of the honest validators. */
-  #executeAll(
+  async #executeAll(
     inputs: Map<string, string>,
     instead: Partial<Parts> | undefined,
     privateFiles: Files[]
+  ): Promise<Outcome[]> {
+    for (const undone: Undone = []; ;) {
+      try {
+        return await this.#executeOnce(inputs, instead, privateFiles, undone)
+      } catch (error) {
+        if (!(error instanceof RerunWanted)) throw error
+        undone.push({ user: '', index: 0, note: Buffer.from(error.note).toString('base64') })
+      }
+    }
+  }
+
+  #executeOnce(
+    inputs: Map<string, string>,
+    instead: Partial<Parts> | undefined,
+    privateFiles: Files[],
+    undone: Undone
   ): Promise<Outcome[]> {
     const users = [...this.#users.keys()].sort()
     const inputOf = (user: string): string => inputs.get(user) ?? ''
@@ -378,7 +411,13 @@ export class SimulatedNetwork implements TestNetwork {
           process.chdir(folder)
         },
         run: async (line: Line): Promise<Outcome> => {
-          const facts: Facts = { ...this.#factsOf(index), events: true, privateEvents: 1, order: this.#orderOf(users) }
+          const facts: Facts = {
+            ...this.#factsOf(index),
+            events: true,
+            privateEvents: 1,
+            order: this.#orderOf(users),
+            undone
+          }
           const seen = { jobs: { ran: [] as string[], isBehind: false }, hasUsedPartyLine: false }
           const onJobs = (ran: string[], isBehind: boolean): void => {
             seen.jobs = { ran, isBehind }
@@ -388,7 +427,9 @@ export class SimulatedNetwork implements TestNetwork {
             line.send(message)
           }
           const job = { facts, users, inputOf, line: { ...line, send }, onLedgerError, onJobError, onJobs }
-          const outputs = await this.#program.execute(job, instead)
+          const outputs = await this.#program.execute(job, instead).catch((error: unknown) => {
+            throw asRerun(error, seen.hasUsedPartyLine)
+          })
           return { outputs, state: readFiles(join(folder, 'state')), ...seen }
         }
       }))

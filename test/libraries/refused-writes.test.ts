@@ -1,0 +1,101 @@
+// A refused request has no effect on files that its handler has written without the library.
+import { cp, mkdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import { pino } from 'pino'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { WIRE } from '../../src/base/model/wire.ts'
+import { PACKAGE_DIR } from '../../src/base/util/package.ts'
+import { ContractRunner, DEFAULT_LIMITS, type Execution } from '../../src/contract/index.ts'
+import { executeWithRetry } from '../../src/engine/replication/execution/retry-run.ts'
+import { StateStore } from '../../src/storage/state/store.ts'
+import { makeTempDir } from '../helpers/cluster.ts'
+import { needsLanguage } from '../helpers/projects.ts'
+import { findPython } from '../helpers/python.ts'
+import { makeConfig } from '../unit/consensus/helpers.ts'
+
+const bin = await makeTempDir()
+await cp(join(PACKAGE_DIR, 'test/fixtures/refused-writes'), bin, { recursive: true })
+await cp(join(PACKAGE_DIR, 'dist/sdk/contract.js'), join(bin, 'hp-contract.mjs'))
+await cp(join(PACKAGE_DIR, 'dist/sdk/hp_contract.py'), join(bin, 'hp_contract.py'))
+
+const USER = '1'.repeat(64)
+const log = pino({ level: 'silent' })
+
+/** Returns a function that runs a ledger as a node does, a second after the last, and counts the program's runs. */
+async function start(language: 'node' | 'python', isResident = true) {
+  const dir = await makeTempDir()
+  for (const name of ['state', 'private']) await mkdir(join(dir, name))
+  const program =
+    language === 'node'
+      ? { binary: process.execPath, args: [join(bin, 'contract.mjs')] }
+      : { binary: findPython(), args: ['-B', join(bin, 'contract.py')] }
+  const settings = ['budget=25000', `resident=${isResident}`]
+  const place = { dir, logDir: join(dir, 'log'), sandbox: { mode: 'off' as const }, log }
+  const runner = new ContractRunner({ ...place, ...program, settings, publicKey: USER, limits: DEFAULT_LIMITS })
+  const state = await StateStore.open({ stateDir: join(dir, 'state'), metaDir: join(dir, 'meta'), log })
+  onTestFinished(() => runner.stop().then(() => state.close()))
+  const config = { ...makeConfig(1), wireVersion: WIRE.newest }
+  const stateRepair = { rollBack: () => state.rollback().then(() => true) }
+  const lifecycle = { isDraining: false, signal: new AbortController().signal }
+  let seq = 0
+  return async (...lines: string[]) => {
+    let runs = 0
+    const execute = (each: Execution) => {
+      runs++
+      return runner.execute(each)
+    }
+    const users = [{ key: USER, inputs: [Buffer.from(`${lines.join('\n')}\n`)] }]
+    const execution = { seq: ++seq, lcl: USER, timeMs: 1000 * seq, unl: [USER], users, config, continues: true }
+    const outcome = await executeWithRetry({ runner: { execute }, state, stateRepair, lifecycle }, execution)
+    if (outcome instanceof Error) throw outcome
+    if (outcome.status === 'ok') await state.commit((await state.scan(outcome.written)).root)
+    else await state.rollback()
+    const answers = Buffer.concat(outcome.outputs.map(({ content }) => content)).toString()
+    return { answers: answers.split('\n').slice(0, -1), runs, status: outcome.status, suspect: outcome.report?.suspect }
+  }
+}
+
+const REFUSED = 'error: nö'
+const FAILED = 'error: the contract failed on this request'
+const WRITES = 'append write patch truncate stream copy rename remove rmtree child spawn'.split(' ')
+
+for (const language of ['node', 'python'] as const) {
+  describe(`the ${language} library`, needsLanguage(language), () => {
+    it('undoes each way of writing, and lets no later request see it', async () => {
+      const run = await start(language)
+      expect((await run('child refuse', 'mkdir throw', 'list')).answers).toEqual([REFUSED, FAILED, '[]'])
+      await run('append mkdir')
+      for (const step of WRITES)
+        expect((await run(`${step} refuse`, 'list')).answers, step).toEqual([REFUSED, '[a=x dir]'])
+      expect((await run('append', 'append refuse', 'append')).answers).toEqual(['[a=xx dir]', REFUSED, '[a=xxx dir]'])
+    })
+
+    it('runs a ledger once if its refused requests have not written, whatever the others do', async () => {
+      const run = await start(language)
+      expect(await run('idle refuse', 'remove refuse', 'rename', 'patch')).toMatchObject({ runs: 1 })
+      const lines = ['append mkdir party', 'refuse', 'stores refuse', 'private refuse', 'mkdir refuse', 'create']
+      const answers = ['[a=x dir]', REFUSED, REFUSED, REFUSED, REFUSED, FAILED]
+      expect(await run(...lines)).toMatchObject({ answers, runs: 1 })
+    })
+
+    it('gives the later requests the same random numbers with and without a second run', async () => {
+      const run = await start(language)
+      const once = await run('draw refuse', 'random')
+      expect(await run('draw append refuse', 'random')).toMatchObject({ answers: once.answers, runs: 2 })
+    })
+
+    it('undoes the files of a failed job', async () => {
+      const run = await start(language)
+      await run('schedule')
+      expect(await run('list')).toMatchObject({ answers: ['[]'], runs: 2 })
+    })
+
+    it('fails an execution that cannot run again, and blames the request that has written', async () => {
+      const failure = { status: 'failed', suspect: { user: USER, index: 2 } }
+      const resident = await start(language)
+      expect(await resident('party', 'refuse', 'append refuse', 'list')).toMatchObject(failure)
+      const restarted = await start(language, false)
+      expect(await restarted('append', 'refuse', 'append refuse', 'list')).toMatchObject(failure)
+    })
+  })
+}
