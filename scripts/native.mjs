@@ -24,7 +24,7 @@ import { fileURLToPath } from 'node:url'
 const SOURCES = fileURLToPath(new URL('../src/contract/native', import.meta.url))
 const REQUIREMENTS = join(SOURCES, 'compiler.txt')
 const PROGRAMS = ['launcher', 'tracer']
-const OF_ADAPTER = ['entropy', 'peer', 'write-guard']
+const OF_ADAPTER = ['entropy', 'write-guard']
 const ADAPTER_MODULE = join(SOURCES, '../../adapters/stdio/prebuilt.ts')
 /** By the names of process.arch. The headers are folders of Zig's copy of glibc and Linux; no library is linked. */
 const ARCHITECTURES = {
@@ -95,7 +95,7 @@ function compile(zig, program, architecture) {
   try {
     // The tracer contains this library, and hands it to the programs that it traces.
     if (program === 'tracer') build('preload', 'preload.so', asLibrary('preload'))
-    build(program, program, ['entropy', 'peer'].includes(program) ? asLibrary(program) : AS_PROGRAM)
+    build(program, program, program === 'entropy' ? asLibrary(program) : AS_PROGRAM)
     return readFileSync(join(dir, program))
   } finally {
     rmSync(dir, { recursive: true })

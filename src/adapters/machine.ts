@@ -48,6 +48,10 @@ const listNames = (path: string): string[] => orElse(() => fs.readdirSync(path),
 /** True if nobody outside this contract can connect to its loopback. */
 export const hasOwnNetwork = (): boolean => readText('/etc/hosts') === OWN_HOSTS
 
+/** True if the node lets this contract connect from this IPv4 address (src/contract/launcher/remote-addresses.ts). */
+export const hasLocalRoute = (address: string): boolean =>
+  hasOwnNetwork() && readText('/proc/net/fib_trie').includes(`-- ${address}\n`)
+
 /**
  * The sandbox is recognised by this link and this host name. Each start of the adapter gets a new /tmp and process
  * table there.

@@ -142,7 +142,7 @@ export const OPTIONS = {
   shutdown: { ...SWITCH, adapter: 'http', default: true },
   /**
    * With `true`, the server sees every caller at 127.0.0.1, as behind a proxy on its own machine. That is right if it takes
-   * the caller from `X-Forwarded-For`, and grants nothing to that address. A server in Go, or a statically linked one, runs
+   * the caller from `X-Forwarded-For`, and grants nothing to that address. Without the sandbox, a server on a TCP port runs
    * only with it.
    */
   localproxy: { ...SWITCH, adapter: 'http' },

@@ -36,8 +36,6 @@ export interface Start extends Pick<SpawnOptions, 'stdio' | 'detached'> {
   guard?: string[]
   /** Returns the path of a further library to preload in the agreed world. */
   preload?: (() => string) | undefined
-  /** The path of a library to preload in any case. */
-  library?: string | undefined
   /** A limit on CPU time. It is set only for a run that serves one request and exits. */
   cpuSeconds?: number
 }
@@ -95,14 +93,13 @@ function homeVariables({ stateDir, home, scratch, runFolder }: Start) {
 }
 
 export function startProgram(words: readonly string[], start: Start): ChildProcess {
-  const { stateDir, bin: mirror, env, runFolder, args = [], guard, preload, library, cpuSeconds } = start
+  const { stateDir, bin: mirror, env, runFolder, args = [], guard, preload, cpuSeconds } = start
   const bin = mirror ?? findBin(stateDir)
   const limits = [memoryKib && `ulimit -d ${memoryKib}`, cpuSeconds && `ulimit -t ${cpuSeconds} 2>/dev/null`]
   // pip installs a project's packages into bin/.
   const paths = { PYTHONPATH: [env.PYTHONPATH ?? [], mirror ?? resolve('bin')].flat().join(':'), HP_BIN: bin }
   const agreed = world.beginStart(cpuSeconds !== undefined)
   if (preload && agreed.env.LD_PRELOAD) agreed.env.LD_PRELOAD += `:${preload()}`
-  if (library) agreed.env.LD_PRELOAD = [agreed.env.LD_PRELOAD ?? process.env.LD_PRELOAD ?? [], library].flat().join(':')
   const shell = ['/bin/sh', '-c', [...limits.filter(Boolean), 'unset PWD OLDPWD', 'exec "$@"'].join('; '), 'sh']
   const starter = guard ? [...guard, String(memoryKib ?? 0), String(Math.ceil(cpuSeconds ?? 0))] : shell
   const [file = '', ...rest] = [...agreed.prefix, ...starter, ...findCommand(words, bin), ...args]

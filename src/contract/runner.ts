@@ -22,7 +22,7 @@ import { DiskUsage } from './process/disk-usage.ts'
 import { OrphanReaper } from './process/orphan-reaper.ts'
 import { RunMarker } from './process/run-marker.ts'
 import { RESIDENT_PARTY_LINE, ResidentInterface } from './resident/run.ts'
-import { AgreedWorld, adapterOf, type WorldLack } from './run/agreed-world.ts'
+import { AgreedWorld, adapterOf, getsRemoteAddresses, type WorldLack } from './run/agreed-world.ts'
 import { findBudget, RequestClock } from './run/marks.ts'
 import { programVariables } from './run/program-variables.ts'
 import { pythonVariables } from './run/python.ts'
@@ -275,7 +275,8 @@ export class ContractRunner {
     const { program } = execution
     const { binary, args } = program ?? options
     const env = { ...pythonVariables(execution.config), ...trialVariables(execution, options), ...this.#env }
-    const added = { ...locateAdaptedPython(args), ...traced, ...programVariables(program ?? options) }
+    const addresses = getsRemoteAddresses(execution, options) && { hasRemoteAddresses: true }
+    const added = { ...locateAdaptedPython(args), ...traced, ...addresses, ...programVariables(program ?? options) }
     const spec = { binary, programHash: program?.hash, dir: options.dir, env, limits: this.#limits, ...added }
     const onStarted = () => {
       this.#line = partyLine

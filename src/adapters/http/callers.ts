@@ -19,8 +19,8 @@ const UNKNOWN = '240.0.0.0'
  * the ranges for documentation or 240/4, Python does not call it private.
  */
 export const REMOTE_PEER = '192.88.99.1'
-/** The adapter connects from here. src/contract/native/peer shows it as `REMOTE_PEER`. */
-export const SOURCE_ADDRESS = '127.88.99.1'
+/** The same address as NAT64 writes it (RFC 6052), for a server that takes only IPv6. */
+export const REMOTE_PEER_IPV6 = '64:ff9b::c058:6301'
 const FORM = /^(24[0-7](?:\.\d{1,3}){3}) ([0-9a-f]{64}) ([\w-]{86})$/
 const REMEMBERED_MAX = 1024
 

@@ -1,8 +1,9 @@
 /**
  * Node.js and Python load these before the server. Where the server may not have the TCP port that it binds, they put a
  * unix socket in its place. That holds for all ports if the network is shared, so that a server with a fixed port runs
- * many times on one machine and nobody else reaches it. On the sandbox's own loopback, it holds only for the privileged
- * ports, and for addresses that the loopback does not have. The server sees a client at HP_PEER.
+ * many times on one machine and nobody else reaches it. It also holds where the adapter has no remote address to
+ * connect from. Otherwise it holds only for the privileged ports, and for addresses that the loopback does not have.
+ * The server sees a client of such a socket at HP_PEER.
  *
  * They also turn off the timers that the languages' own HTTP servers keep for themselves. A timer might be a save, so the
  * adapter would have to run it (late-writes.ts, read-timers.ts).

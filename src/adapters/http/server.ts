@@ -12,7 +12,7 @@ import { runningNow } from '../../sdk/node/running-clock.ts'
 import {
   birthOf,
   findTcpListeners,
-  HAS_PROC,
+  hasLocalRoute,
   hasOwnNetwork,
   IS_SANDBOXED,
   isAlive,
@@ -25,14 +25,13 @@ import {
 import { type AdapterOptions, ANNOUNCEMENT, BUSY_START_FACTOR, START_FACTOR } from '../options.ts'
 import { NOT_FOUND, signalQuietly, startProgram, warnOperator } from '../program.ts'
 import { awaitEnd, endProcesses, Quiet } from '../quiet.ts'
-import { HAS_HELPERS, writeHelper } from '../stdio/run-folders.ts'
-import { REMOTE_PEER, SOURCE_ADDRESS } from './callers.ts'
-import type { Address } from './connection.ts'
+import { writeHelper } from '../stdio/run-folders.ts'
+import { REMOTE_PEER, REMOTE_PEER_IPV6 } from './callers.ts'
+import type { Address, TcpAddress } from './connection.ts'
 import { isInMemory } from './copy-layout.ts'
 import { HEAD_BYTES_MAX } from './message.ts'
 import { choosePort, doubtPort, findNamedPorts, PORT, type PortRule } from './port-choice.ts'
 import { PRELOADS, readOpened } from './preloads.ts'
-import { SEES_LOOPBACK, seesRealPeer } from './real-peer.ts'
 import { withPort } from './shared-loopback.ts'
 
 const POLL_MS = 10
@@ -52,6 +51,8 @@ const ALL_PORTS = 65_536
 
 const SHARED_NETWORK =
   'the server listens on a TCP port, where others on this machine could reach it: run the node in a sandbox without network, or listen on the unix socket that HP_SOCKET names'
+const SEES_LOOPBACK =
+  'the server would take every caller for a local one, because a remote address needs the sandbox, and all validators upgraded to wire version 11. To do without, turn off whatever the server grants to 127.0.0.1, and set "localproxy": true in "adapteroptions" of contract.json'
 const FIXED_PORT =
   'the server has a fixed port, so it cannot run twice without a sandbox: let it listen only on the port that the variable PORT names'
 
@@ -90,8 +91,8 @@ export class WebServer {
   readonly #family = new Map<number, string>()
   readonly #quiet: Quiet
   readonly #isReader: boolean
-  readonly #isLocal: boolean
-  readonly #library: string | undefined
+  /** Where a connection to a TCP port comes from. With `none`, it would be the loopback, which the project has not chosen. */
+  readonly #source: 'remote' | 'loopback' | 'none'
   #exit: string | null = null
   readonly #namedPort: number | undefined
   readonly #freePort: number | undefined
@@ -113,8 +114,9 @@ export class WebServer {
     for (const [name, text] of Object.entries(PRELOADS)) writeFileSync(`${own}/${name}`, text)
     this.#socketPath = `${own}/socket`
     this.#isReader = options.isReader === true
-    this.#isLocal = options.localproxy === true
-    this.#library = HAS_HELPERS && !this.#isLocal ? writeHelper('peer', own) : undefined
+    const isLocal = options.localproxy === true
+    if (isLocal) this.#source = 'loopback'
+    else this.#source = hasLocalRoute(REMOTE_PEER) ? 'remote' : 'none'
     this.#quiet = new Quiet(() => this.pids(), !this.#isReader)
     this.#namedPort = port
     this.#freePort = freePort
@@ -126,10 +128,10 @@ export class WebServer {
       HOST: '127.0.0.1',
       PORT: String(port ?? usualPort),
       // gunicorn and uvicorn take the headers of a proxy only from here.
-      ...(!this.#isLocal && { FORWARDED_ALLOW_IPS: process.env.FORWARDED_ALLOW_IPS ?? REMOTE_PEER }),
+      ...(!isLocal && { FORWARDED_ALLOW_IPS: process.env.FORWARDED_ALLOW_IPS ?? `${REMOTE_PEER},${REMOTE_PEER_IPV6}` }),
       // These four are for preloads.ts.
-      HP_PEER: this.#isLocal ? '127.0.0.1' : REMOTE_PEER,
-      HP_SWAP_BELOW: String(hasOwnNetwork() ? UNPRIVILEGED_PORTS : ALL_PORTS),
+      HP_PEER: isLocal ? '127.0.0.1' : REMOTE_PEER,
+      HP_SWAP_BELOW: String(hasOwnNetwork() && this.#source !== 'none' ? UNPRIVILEGED_PORTS : ALL_PORTS),
       HP_PORT: String(port ?? ''),
       // The adapter's own headers would take a large head beyond the default of Node.js.
       NODE_OPTIONS: `--require ${own}/preload.cjs --max-http-header-size=${2 * HEAD_BYTES_MAX}`,
@@ -147,7 +149,6 @@ export class WebServer {
       home,
       scratch: own,
       preload: options.entropy === false ? undefined : () => writeHelper('entropy', own),
-      library: this.#library,
       stdio: ['ignore', 'inherit', 'inherit']
     })
       .on('error', () => (this.#exit ??= 'could not be started'))
@@ -214,8 +215,7 @@ export class WebServer {
     const found = this.#findAddresses()
     if (found.length === 0 || this.address === null) return
     const best = this.#choose(found, isDeploy)
-    const undisguised = this.#isLocal ? [] : this.pids().filter((pid) => seesRealPeer(pid, this.#library))
-    if (findTcpListeners(undisguised).some(({ port }) => port === placeOf(best))) throw new StartFailure(SEES_LOOPBACK)
+    if ('port' in best && this.#source === 'none') throw new StartFailure(SEES_LOOPBACK)
     if (placeOf(best) !== placeOf(this.address)) this.address = best
     if ('port' in best && !IS_SANDBOXED && this.#freePort === undefined)
       warnOperator(
@@ -266,14 +266,17 @@ export class WebServer {
 
   /** Lists where the server listens, the likeliest place for requests first. @throws StartFailure */
   #findAddresses(): Address[] {
-    // Only Linux has all of 127/8 on its loopback.
-    const source = HAS_PROC && !this.#isLocal && { localAddress: SOURCE_ADDRESS }
-    const listeners = findTcpListeners(this.pids()).map((each) => ({ ...each, ...(each.host !== '::1' && source) }))
+    const listeners = findTcpListeners(this.pids()).map((each) => this.#withSource(each))
     if (listeners.length > 0 && IS_SANDBOXED && !hasOwnNetwork()) throw new StartFailure(SHARED_NETWORK)
     if (listeners.some(({ port }) => port !== (this.#freePort ?? port))) throw new PortClash(FIXED_PORT)
     const socket = existsSync(this.#socketPath) ? [{ path: this.#socketPath }] : []
     if (this.#namedPort !== undefined) return [...listeners.filter(({ port }) => port === this.#namedPort), ...socket]
     return [...socket, ...this.#rank(listeners)]
+  }
+
+  #withSource(listener: TcpListener): TcpAddress {
+    if (this.#source !== 'remote') return listener
+    return { ...listener, localAddress: listener.host === '::1' ? REMOTE_PEER_IPV6 : REMOTE_PEER }
   }
 
   #rank(listeners: TcpListener[]): TcpListener[] {

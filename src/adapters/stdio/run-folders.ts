@@ -14,7 +14,7 @@ import { TMP_PLACE } from '../mirror-code.ts'
 import { PREBUILT } from './prebuilt.ts'
 
 export const HAS_HELPERS = IS_SANDBOXED && `write-guard-${process.arch}` in PREBUILT
-type Helper = 'entropy' | 'peer' | 'write-guard'
+type Helper = 'entropy' | 'write-guard'
 
 /** Writes one of the adapter's native helpers into a folder that lasts for one run, and returns its path. */
 export function writeHelper(name: Helper, folder: string): string {

@@ -78,6 +78,8 @@ const RULES_OF_HISTORY = {
   saltedOutputs: 11,
   /** The http adapter answers a request that has had no effect with an error. */
   httpRefusals: 11,
+  /** The http adapter's sandbox has remote addresses from which to call the server. */
+  remoteAddresses: 11,
   /** The config may hold `patchSalt`. */
   hiddenPatch: 11
 } as const

@@ -9,6 +9,7 @@
 
 import { constants } from 'node:os'
 import { isDeepStrictEqual } from 'node:util'
+import type { Logger } from 'pino'
 import { systemError } from '../../base/system/libc/binding.ts'
 import { setActiveTimeout } from '../../base/util/active-clock.ts'
 import { errnoName } from '../../base/util/thrown.ts'
@@ -39,6 +40,7 @@ import {
 import { closeQuietly, readWhole } from '../temp-files.ts'
 import { type ConnectionCalls, LauncherConnection } from './connection.ts'
 import { encodeSetup, type LauncherMode, type Order, PROGRAM_FD, type Report } from './protocol.ts'
+import { addRemoteAddresses } from './remote-addresses.ts'
 
 /** A launcher answers within milliseconds, so only a stuck machine reaches this timeout. */
 const START_TIMEOUT_MS = 10_000
@@ -59,6 +61,7 @@ export interface LauncherOptions extends StartTools {
   libc: StartTools['libc'] & ConnectionCalls
   /** A descriptor of the compiled launcher.c. */
   program: number
+  log: Logger
   mode: LauncherMode
   spec: StartSpec
   /** The init process of a standing sandbox may trace this interpreter, to start it ahead. */
@@ -158,9 +161,9 @@ export class Launcher {
     return true
   }
 
-  /** Starts an execution. If this throws, no code of the contract has run, and the launcher is closed. */
+  /** Starts an execution. If this throws, the contract has got no input, and the launcher is closed. */
   async start(fds: readonly number[], record: RecordProcess): Promise<RunningContract> {
-    const { spec, group, libc } = this.#options
+    const { spec, group, libc, sandbox } = this.#options
     const cancelTimeout = setActiveTimeout(() => this.#kill(), Math.max(START_TIMEOUT_MS, spec.limits.execTimeoutMs))
     this.#state = 'busy'
     try {
@@ -171,6 +174,8 @@ export class Launcher {
       const restMs = Math.round(Math.max(REST_MS.min, Math.min(REST_MS.max, (performance.now() - this.#endedMs) / 2)))
       await this.#order({ fdCount, openFilesLimit: openFilesLimit(spec.limits, fdCount), isAhead: false, restMs }, fds)
       this.wasAhead = (await this.#expect('started')) === 1
+      // The launcher may replace its network until now, and an adapter does nothing before its first frame.
+      if (spec.hasRemoteAddresses && sandbox?.hasOwnNetwork) await this.#addRemoteAddresses()
       const unconfined = this.#launch === null ? new ProcessGroup(pid, group, libc, this.#child.pid) : null
       return this.#follow(unconfined)
     } catch (error) {
@@ -185,6 +190,14 @@ export class Launcher {
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
+  }
+
+  /** Without them, the adapter refuses each server that would see the loopback. */
+  async #addRemoteAddresses(): Promise<void> {
+    const { program, libc, log } = this.#options
+    const pid = this.#launch?.firstPid() ?? null
+    const refusal = pid === null ? 'it has no process' : await addRemoteAddresses(pid, program, libc)
+    if (refusal !== null) log.warn(`The sandbox gets no remote address for the server's callers: ${refusal}.`)
   }
 
   #order(order: Order, fds: readonly number[]): Promise<void> {

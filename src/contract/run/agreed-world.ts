@@ -51,6 +51,11 @@ export function withAgreedPath(spec: StartSpec, { execution, options, tools }: R
   return { ...spec, view, workDir: AGREED_DIR, env: { ...spec.env, HOME: AGREED_DIR, PWD: AGREED_DIR } }
 }
 
+/** True if the http adapter may call its server from a remote address. That holds for reads too. */
+export function getsRemoteAddresses({ config, program }: Execution, original: Program): boolean {
+  return config !== undefined && wireOf(config) >= WIRE.remoteAddresses && adapterOf(program ?? original) === 'http'
+}
+
 /**
  * The revision is part of the program's start. So the ledger in which the wire version rises restarts the adapter on all
  * nodes, and they pass to the new rules together.

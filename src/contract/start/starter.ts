@@ -184,6 +184,7 @@ export class Starter {
     return new Launcher({
       ...this.#tools,
       libc,
+      log: this.#options.log,
       program,
       spec,
       interpreter,

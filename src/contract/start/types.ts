@@ -34,6 +34,8 @@ export interface StartSpec {
   agreedEnv?: Record<string, string>
   /** From contract.json. Like `agreedEnv`, it must reach nothing that runs outside the sandbox. */
   programEnv?: Record<string, string>
+  /** A sandbox with its own network gets the addresses of ../launcher/remote-addresses.ts. */
+  hasRemoteAddresses?: boolean
   /** If this is set, the program runs under the tracer. */
   tracing?: Tracing
   /** A command that is started with the program and its arguments appended. The starter sets it for `tracing`. */

@@ -98,7 +98,7 @@ seen.append(libc.setgid(os.getgid()))`
       const program = build('go', ['build', '-o', '%o', fixture('server.go')], { CGO_ENABLED: '0' })
       // Each request sleeps for 5 ms before it reads the clock.
       await expectAlikeAndNew(
-        [0, 1].map(() => adapt('http', ['bin/program'], [program], {}, ['timeout=60', 'localproxy=true'])),
+        [0, 1].map(() => adapt('http', ['bin/program'], [program], {}, ['timeout=60'])),
         [5, 11, 1005, 1011, 1017, 2005]
       )
     })

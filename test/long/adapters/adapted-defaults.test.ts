@@ -1,9 +1,12 @@
 /** With no options, a server gives the answers that it gives alone. */
 import { spawnSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
-import { describe, expect, it } from 'vitest'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { findInPath } from '../../../src/base/util/executable.ts'
 import { brief, openAdapted } from '../../helpers/adapted.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
 import { NEEDS_PYTHON, needs, skipFor } from '../../helpers/needs.ts'
+import { findFreePort } from '../../helpers/ports.ts'
 import { needsLanguage } from '../../helpers/projects.ts'
 import { findSandboxLack } from '../../helpers/sandbox-lack.ts'
 
@@ -78,15 +81,48 @@ while (my $peer = $server->accept) {
   })
 
   const HAS_PERL = spawnSync('/usr/bin/perl', ['-MIO::Socket::IP', '-e1']).status === 0
-  it('at a remote address through the C library', needs('perl', HAS_PERL), async () => {
+  const NEEDS_PERL = needs('perl', HAS_PERL)
+  it('at a remote address in any other language', NEEDS_PERL, async () => {
     expect(await seenBy('/usr/bin/perl', perlAt('127.0.0.1'))).toEqual(REMOTE)
-    expect(await seenBy('/usr/bin/perl', perlAt('::1'))).toEqual(REMOTE.map((address) => `::ffff:${address}`))
+    expect(await seenBy('/usr/bin/perl', perlAt('::1'))).toEqual(['64:ff9b::c058:6301', '64:ff9b::c058:6301'])
   })
 
-  it('or does not start, if it has not loaded the library', needs('perl', HAS_PERL), async () => {
-    const json = { adapter: 'http', binary: 'env', binargs: ['-u', 'LD_PRELOAD', '/usr/bin/perl', 'bin/app'] }
-    const { send } = await openAdapted(json, { 'bin/app': perlAt('127.0.0.1') })
-    expect((await send(['POST /'])).answers.map(brief)).toEqual([expect.stringMatching(REFUSAL)])
+  it('at a remote address where a security policy grants no capabilities in the sandbox', NEEDS_PERL, async () => {
+    const folder = await makeTempDir()
+    const bwrap = findInPath('bwrap', process.env.PATH ?? '')
+    writeFileSync(`${folder}/bwrap`, `#!/bin/bash\nexec ${bwrap} "\${@/--cap-add/--cap-drop}"\n`, { mode: 0o755 })
+    vi.stubEnv('PATH', `${folder}:${process.env.PATH}`)
+    onTestFinished(() => void vi.unstubAllEnvs())
+    const { send, node } = await open('/usr/bin/perl', perlAt('127.0.0.1'))
+    expect((await send(['POST /'])).answers.map(brief)).toEqual(['200 192.88.99.1'])
+    expect(node.runner.starts.method).toBe('single-use')
+  })
+
+  it('at an address that is none of its own', async () => {
+    const code = NODE.replace('socket.remoteAddress', "JSON.stringify(require('os').networkInterfaces())")
+    for (const addresses of await seenBy('node', code)) {
+      expect(addresses).toContain('127.0.0.1')
+      expect(addresses).not.toMatch(/192\.88|64:ff9b/)
+    }
+  })
+
+  it('or does not start without a sandbox', NEEDS_PERL, async () => {
+    const code = perlAt('127.0.0.1').replace('8000', `$ENV{PORT} == 8000 ? ${await findFreePort()} : $ENV{PORT}`)
+    const { send, read } = await open('/usr/bin/perl', code, {}, { sandbox: 'off' })
+    for (const answer of [...(await send(['POST /'])).answers, await read('GET /')])
+      expect(brief(answer)).toMatch(REFUSAL)
+  })
+
+  it('at a remote address or not at all, while older nodes may run beside it', NEEDS_PERL, async () => {
+    const answersOf = async (...given: Parameters<typeof open>) => {
+      const { send, node } = await open(...given)
+      const before = await send(['POST /'], { config: { ...node.config.consensus, wireVersion: 10 } })
+      const after = await send(['POST /'], { continues: true })
+      return [...before.answers, ...after.answers].map(brief)
+    }
+    const SEEN = '200 192.88.99.1'
+    expect(await answersOf('node', NODE)).toEqual([SEEN, SEEN])
+    expect(await answersOf('/usr/bin/perl', perlAt('127.0.0.1'))).toEqual([expect.stringMatching(REFUSAL), SEEN])
   })
 
   it('on the loopback with `localproxy`', NEEDS_PYTHON, async () => {
@@ -96,21 +132,11 @@ while (my $peer = $server->accept) {
 })
 
 describe('a server in Go', { ...needsLanguage('go'), timeout: 300_000 }, () => {
-  const openGo = (adapteroptions = {}, keys = {}) =>
-    openAdapted(
-      { adapter: 'http', build: ['go', 'build', '-o', 'bin/app', 'main.go'], binary: 'bin/app', adapteroptions },
-      { 'main.go': readFileSync('test/fixtures/world/late-saves.go', 'utf8') },
-      keys
+  it('runs, and keeps what it saves by a timer, or when it is stopped', NEEDS_SANDBOX, async () => {
+    const { send, read } = await openAdapted(
+      { adapter: 'http', build: ['go', 'build', '-o', 'bin/app', 'main.go'], binary: 'bin/app' },
+      { 'main.go': readFileSync('test/fixtures/world/late-saves.go', 'utf8') }
     )
-
-  it.for([{}, { sandbox: 'off' }])('does not start without `localproxy`, with %j', NEEDS_SANDBOX, async (keys) => {
-    const { send, read } = await openGo({}, keys)
-    for (const answer of [...(await send(['POST /'])).answers, await read('GET /')])
-      expect(brief(answer)).toMatch(REFUSAL)
-  })
-
-  it('keeps what it saves by a timer, or when it is stopped', NEEDS_SANDBOX, async () => {
-    const { send, read } = await openGo({ localproxy: true })
     for (const path of ['/late1', '/stop', '/late2']) await send([`POST ${path}`])
     expect(brief(await read('GET /'))).toBe('200 /late1/stop/late2')
   })

@@ -19,7 +19,8 @@ while (my $caller = $server->accept) {
   if ($line =~ /^POST/) { open my $file, '>>', 'count'; print $file 'x' }
   print $caller "HTTP/1.0 200 OK\\r\\n\\r\\n", -s 'count';
 }`
-  return openAdapted({ adapter: 'http', binary: 'perl', binargs: ['bin/app.pl'] }, { 'bin/app.pl': script }, keys)
+  const json = { adapter: 'http', binary: 'perl', binargs: ['bin/app.pl'], adapteroptions: { localproxy: true } }
+  return openAdapted(json, { 'bin/app.pl': script }, keys)
 }
 
 describe('a TCP server on the shared loopback', needs('perl', existsSync('/usr/bin/perl')), () => {

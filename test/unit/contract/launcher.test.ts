@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { closeSync, ftruncateSync, openSync, readFileSync, writeFileSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import koffi from 'koffi'
+import { pino } from 'pino'
 import { describe, expect, it } from 'vitest'
 import { type Libc, loadLibc } from '../../../src/base/system/libc.ts'
 import { readNativeProgram } from '../../../src/base/system/native-programs.ts'
@@ -22,7 +23,7 @@ function open(binary: string, args: string[] = [], calls: Partial<Libc> = {}) {
   const program = libc.createProgram('launcher', readNativeProgram('launcher') as Buffer)
   const spec = { binary, args, dir, env: {}, limits: { ...DEFAULT_LIMITS, openFiles: 95 } }
   const tools = { libc: { ...libc, ...calls }, files: new TempFiles(dir, libc), group: null, sandbox: null }
-  const launcher = new Launcher({ ...tools, program, mode: 'unconfined', spec })
+  const launcher = new Launcher({ ...tools, log: pino({ level: 'silent' }), program, mode: 'unconfined', spec })
   onCleanup(async () => {
     await launcher.close()
     for (const fd of [out, nothing, program]) closeSync(fd)

@@ -119,7 +119,7 @@ const CHANGES: Change[] = [
   }),
   ofServersBefore13(({ localproxy }) =>
     localproxy === undefined
-      ? `The server's callers come from a remote address, not from 127.0.0.1, so it may ignore X-Forwarded-For and X-Forwarded-Proto, and one in Go or a statically linked one does not start. ${keepBy('localproxy', true)}`
+      ? `The server's callers come from a remote address, not from 127.0.0.1, so it may ignore X-Forwarded-For and X-Forwarded-Proto. ${keepBy('localproxy', true)}`
       : null
   ),
   {

@@ -7,6 +7,7 @@
  *   SINGLE_USE_SANDBOX  bwrap -> launcher as init -> contract
  *
  * The launcher recovers from nothing. It ends on any irregularity, and the node starts another.
+ * Without arguments, it only does the job of remote-addresses.h.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -23,6 +24,7 @@
 #include "launcher/execution.h"
 #include "launcher/namespaces.h"
 #include "launcher/protocol.h"
+#include "launcher/remote-addresses.h"
 #include "launcher/setup.h"
 #include "launcher/tracing.h"
 #include "system/system.h"
@@ -142,6 +144,7 @@ static void serve_standing_sandbox(void) {
 }
 
 _Noreturn void run(long *stack) {
+  if (stack[0] == 1) add_remote_addresses();
   long size = check(SYS(lseek, SETUP, 0, SEEK_END));
   setup = (struct setup *)check(call(SYS_mmap, 0, size, PROT_READ, MAP_PRIVATE, SETUP, 0));
   SYS(close, SETUP);
