@@ -35,22 +35,16 @@ export interface Checked {
 /** Writes each setting as in contract.json, and each path of a list as a setting of its own. */
 function listSettings({ adapteroptions, ...keys }: Contract): string[] {
   return Object.entries({ ...keys, ...adapteroptions })
-    .filter(([key]) => !PROGRAM_KEYS.includes(key) && key !== 'localproxy')
+    .filter(([key]) => !PROGRAM_KEYS.includes(key))
     .flatMap(([key, value]) => [value].flat().map((each) => `"${key}": ${JSON.stringify(each)}`))
 }
 
-/**
- * Runs `check` with the project's samples, on a copy in `dir` that has no settings other than a given `timeout`, and
- * `localproxy`, for which only a person can vouch.
- */
+/** Runs `check` with the project's samples, on a copy in `dir` that has no settings other than a given `timeout`. */
 export async function checkSettings(project: string, dir: string, { rounds, timeout }: CheckOptions): Promise<Checked> {
   const copy = join(dir, 'unset')
   await promisify(execFile)('cp', ['-a', project, copy])
   const contract: Contract = JSON.parse(await readFile(join(project, 'contract.json'), 'utf8'))
-  await writeFile(
-    join(copy, 'contract.json'),
-    JSON.stringify(contract, [...PROGRAM_KEYS, 'adapteroptions', 'localproxy'])
-  )
+  await writeFile(join(copy, 'contract.json'), JSON.stringify(contract, PROGRAM_KEYS))
   if (timeout !== undefined) await setRequestTimeout(copy, timeout)
   const args = ['check', copy, '--json', ...(rounds === undefined ? [] : ['--rounds', String(rounds)])]
   const beganMs = performance.now()
