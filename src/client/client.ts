@@ -212,12 +212,24 @@ export class HotPocketClient {
     return this.#outbox.outcome(ticket, options)
   }
 
-  #post(payload: Uint8Array, isRaw: boolean, options: RequestOptions, signal: Ending): Promise<Executed> {
+  /** @internal For `client --lines`, which has its own timeout, and prints the answer's bytes. See `Outgoing`. */
+  requestInSeries(payload: Uint8Array): Promise<Executed> {
+    const options = { timeoutMs: Number.POSITIVE_INFINITY, isInSeries: true }
+    return this.#line.withDeadline(options, async (signal) => this.#post(payload, false, options, signal))
+  }
+
+  #post(
+    payload: Uint8Array,
+    isRaw: boolean,
+    options: RequestOptions & { isInSeries?: boolean },
+    signal: Ending
+  ): Promise<Executed> {
     const { network, trust } = this.#options
     // With `trust`, it depends on the node that gets the batch whether it needs receipts.
     const wantsReceipt = options.receipt === true || (network !== undefined && trust === undefined)
-    const { onTicket } = options
-    return this.#outbox.add({ payload, isRaw, wantsReceipt, lifeMs: lifeOf(options, payload), onTicket }, signal)
+    const { onTicket, isInSeries = false } = options
+    const lifeMs = lifeOf(options, payload)
+    return this.#outbox.add({ payload, isRaw, wantsReceipt, lifeMs, onTicket, isInSeries }, signal)
   }
 
   async #sendUnsigned(payload: Uint8Array, signal: Ending): Promise<Executed> {

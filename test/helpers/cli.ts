@@ -11,7 +11,7 @@ export interface CliResult {
 export function runCli(
   args: string[],
   timeoutMs = 120_000,
-  input = '',
+  input: string | Buffer = '',
   nodejs: string | null = null,
   main = MAIN
 ): Promise<CliResult> {

@@ -13,8 +13,6 @@ import { queueModeChanges } from './output-queue.ts'
 
 /** The longest line that is read from a pipe. No node accepts a longer input. */
 const MAX_LINE_BYTES = 64 * 1024 * 1024
-/** With this many unsettled inputs, further lines wait in the pipe. */
-const MAX_OPEN = 256
 
 /** An answer for scripts: outputs on stdout, notices on stderr. */
 export function showPlain(answer: Answer): void {
@@ -36,34 +34,49 @@ export function formatAnswer({ kind, text }: Answer): string {
 
 export type Line = [text: string, end: string]
 
-/** Reads a stream line by line, with backpressure. Throws at a line that is not UTF-8, whose letters would change. */
-export async function* readLines(input: NodeJS.ReadableStream): AsyncGenerator<Line> {
+/** UTF-16 has a mark, or a zero beside each Latin letter. Its lines cannot be told apart, since any letter may hold an LF byte. */
+function isUtf16(bytes: Buffer): boolean {
+  const start = bytes.toString('latin1', 0, 1024)
+  return /^(\xff\xfe|\xfe\xff)|(\0[^\0]){2}|\r\0$/.test(start)
+}
+
+/** Reads a stream line by line, with backpressure. Yields an error for a line that is too long, or whose letters would change. */
+async function* scanLines(input: NodeJS.ReadableStream): AsyncGenerator<Line | CliError> {
   let number = 0
-  const decode = (parts: Buffer[]): string => {
-    const text = decodeSavedText(Buffer.concat(parts))
-    number++
-    if (text === null) throw new CliError(`line ${number} of the input ${NOT_UTF8}`)
-    return text
-  }
-  const toLine = (text: string, end: string): Line =>
-    text.endsWith('\r') ? [text.slice(0, -1), `\r${end}`] : [text, end]
   let parts: Buffer[] = []
   let size = 0
+  const add = (part: Buffer): void => {
+    size += part.length
+    if (size <= MAX_LINE_BYTES) parts.push(part)
+  }
+  const takeText = (): string | CliError => {
+    const [bytes, isTooLong] = [Buffer.concat(parts), size > MAX_LINE_BYTES]
+    parts = []
+    size = 0
+    number++
+    if (isTooLong) return new CliError(`line ${number} of the input is longer than ${MAX_LINE_BYTES} bytes`)
+    const text = decodeSavedText(bytes)
+    if (text !== null) return text
+    const error = new CliError(`line ${number} of the input ${NOT_UTF8}`)
+    if (isUtf16(bytes)) throw error
+    return error
+  }
+  const toLine = (text: string | CliError, end: string): Line | CliError => {
+    if (text instanceof CliError) return text
+    return text.endsWith('\r') ? [text.slice(0, -1), `\r${end}`] : [text, end]
+  }
   for await (const chunk of input) {
     let rest = Buffer.from(chunk)
     for (let end = rest.indexOf(10); end >= 0; end = rest.indexOf(10)) {
-      yield toLine(decode([...parts, rest.subarray(0, end)]), '\n')
-      parts = []
-      size = 0
+      add(rest.subarray(0, end))
+      yield toLine(takeText(), '\n')
       rest = rest.subarray(end + 1)
     }
-    parts.push(rest)
-    size += rest.length
-    if (size > MAX_LINE_BYTES) throw new Error(`a line is longer than ${MAX_LINE_BYTES} bytes`)
+    add(rest)
   }
   if (size === 0) return
-  const rest = decode(parts)
-  if (number > 1) return yield toLine(rest, '')
+  const rest = takeText()
+  if (number > 1 || rest instanceof CliError) return yield toLine(rest, '')
   // The input had no LF. A command would not take a CR for a line's end.
   const lines = splitSavedLines(rest)
   const last = lines.pop() as string
@@ -71,12 +84,20 @@ export async function* readLines(input: NodeJS.ReadableStream): AsyncGenerator<L
   if (last !== '') yield [last, '']
 }
 
+/** Like `scanLines`, but throws at the first line that cannot be read. */
+export async function* readLines(input: NodeJS.ReadableStream): AsyncGenerator<Line> {
+  for await (const line of scanLines(input)) {
+    if (line instanceof CliError) throw line
+    yield line
+  }
+}
+
 /** Sends every line of the stream and waits for the answers. Throws with the exit code unless all lines are done. */
 export function sendLines(session: UserSession, input: NodeJS.ReadableStream, timeoutMs: number): Promise<void> {
-  /** The lines before an unreadable one still get their answers. */
-  async function* readOrSettle(): AsyncGenerator<Line> {
+  /** The lines before an unreadable rest still get their answers. */
+  async function* scanOrSettle(): ReturnType<typeof scanLines> {
     try {
-      yield* readLines(input)
+      yield* scanLines(input)
     } catch (error) {
       await session.waitUntilSettled(timeoutMs)
       throw error
@@ -84,14 +105,13 @@ export function sendLines(session: UserSession, input: NodeJS.ReadableStream, ti
   }
   return runScript(session, async () => {
     await session.matchAnswers(timeoutMs, { isAligned: true })
-    for await (const [line, end] of readOrSettle()) {
-      if (line === '') {
-        session.skipLine()
-        continue
+    for await (const line of scanOrSettle()) {
+      if (line instanceof CliError) session.refuseLine(line.message)
+      else if (line[0] === '') session.skipLine()
+      else {
+        await session.waitForTurn(timeoutMs)
+        session.sendLine(...line)
       }
-      await session.waitUntilSettled(timeoutMs, MAX_OPEN - 1)
-      await session.waitForTurn()
-      session.sendLine(line, end)
     }
     await session.waitUntilSettled(timeoutMs)
   })

@@ -6,7 +6,7 @@
  * has a library. See protocols/messages.md.
  */
 import { randomBytes } from 'node:crypto'
-import { decodeText, encodeFrame, FORM_CALL, type Frame, isSameBytes } from '../../base/codec/frames.ts'
+import { decodeText, FORM_CALL, type Frame, isSameBytes } from '../../base/codec/frames.ts'
 import { tryParseJson } from '../../base/util/json.ts'
 import { toAbortSignal } from '../../base/util/light-signal.ts'
 import { pause } from '../../base/util/pause.ts'
@@ -69,9 +69,9 @@ export interface LineAnswer extends Pick<Frame, 'kind' | 'payload'> {
 
 const failure = (text: string): LineAnswer => ({ kind: 'error', payload: Buffer.from(text), isFiller: true })
 const WITHOUT_ANSWER = {
-  executed: failure('in doubt: the line has run, but its answer is missing'),
-  lost: failure('the line had no effect'),
-  open: failure('in doubt: the line may have run, or may still run')
+  executed: 'in doubt: the line has run, but its answer is missing',
+  lost: 'the line had no effect',
+  open: 'in doubt: the line may have run, or may still run'
 }
 
 export class LineAnswers {
@@ -86,11 +86,11 @@ export class LineAnswers {
     this.show = show
   }
 
-  /** Returns the input that carries the line, and the id to end it with. */
-  frame(line: string): { id: string; content: Buffer } {
+  /** Returns the id of the line's frame, with which the line is answered and ended. */
+  add(): string {
     const id = this.#nextId()
     this.#unshown.set(id, { isEnded: false })
-    return { id, content: Buffer.from(encodeFrame({ id, kind: 'request', payload: Buffer.from(line) })) }
+    return id
   }
 
   /** An empty line is not sent, and gets an empty answer. */
@@ -107,10 +107,11 @@ export class LineAnswers {
     return true
   }
 
-  /** Call this once for each line, after all output of its ledger. */
-  end(id: string, fate: keyof typeof WITHOUT_ANSWER): Verdict {
+  /** Call this once for each line, after all output of its ledger. `cause` says why the line has no answer. */
+  end(id: string, fate: keyof typeof WITHOUT_ANSWER, cause?: string): Verdict {
     const answer = this.#unshown.get(id)?.answer
-    this.#unshown.set(id, { answer: answer ?? WITHOUT_ANSWER[fate], isEnded: true })
+    const words = cause === undefined ? WITHOUT_ANSWER[fate] : `${WITHOUT_ANSWER[fate]}: ${cause}`
+    this.#unshown.set(id, { answer: answer ?? failure(words), isEnded: true })
     this.#flush()
     if (answer !== undefined) return answer.kind === 'error' ? 'refused' : 'done'
     return fate === 'lost' ? 'refused' : 'inDoubt'

@@ -4,8 +4,9 @@
  * failed.
  */
 
-import { type Frame, isFrame, splitFrames, tryDecodeText } from '../../base/codec/frames.ts'
+import { encodeFrame, type Frame, isFrame, splitFrames, tryDecodeText } from '../../base/codec/frames.ts'
 import { inputIdOf } from '../../base/codec/input-id.ts'
+import { REQUEST_BATCH } from '../../base/codec/request-batch.ts'
 import { Changes, Emitter } from '../../base/util/collections/index.ts'
 import { formatCount } from '../../base/util/format.ts'
 import { TokenBucket } from '../../base/util/rates/token-bucket.ts'
@@ -14,6 +15,7 @@ import { LINES } from '../../client/calls/line.ts'
 import { encodeMessage } from '../../client/frames.ts'
 import type { Message } from '../../client/index.ts'
 import type { ClientEvents, HotPocketClient, HotPocketClientError, Notice, Output } from '../../client/node.ts'
+import { answerOf as answerOfExecuted } from '../../client/signed/batch.ts'
 import { NOT_TAKEN, RawOutputs } from '../../client/signed/raw-inputs.ts'
 import { Terms } from '../../client/signed/terms.ts'
 import { isWellFormed, toJson } from '../../sdk/node/exact-json.ts'
@@ -33,6 +35,10 @@ const LATE_SHARE = 0.1
 /** The interval at which a throttled session checks its rate limit. */
 const TURN_MS = 50
 
+/** With this much unsettled, further lines wait in the pipe. A series needs a full batch at hand when one has run. */
+const OPEN_MAX = { inputs: 256, inSeries: 2 * REQUEST_BATCH.messages, bytes: 4 * 1024 * 1024 }
+
+const LOST_LEDGER = ['execution_failed', 'ledger_void']
 const VERDICT_OF_FATE = { executed: 'done', lost: 'refused', open: 'inDoubt' } as const
 
 /** When a session signs its lines: only if the network requires it, whenever the network supports it, or always. */
@@ -91,14 +97,17 @@ export class UserSession {
   private readonly lineEnd: string
   private readonly signing: Signing
   /** The ids of unsettled inputs, each with its position on its connection, and its frame's id if it has one. */
-  readonly #open = new Map<string, { place: string; frameId: string | undefined }>()
+  readonly #open = new Map<string, { place: string; frameId: string | undefined; bytes: number }>()
+  #openBytes = 0
   #sent = 0
   #lost = 0
   readonly #counts: Record<Verdict, number> = { done: 0, refused: 0, inDoubt: 0 }
   /** Set while the lines travel as frames. */
   #answers: LineAnswers | null = null
-  /** What an output is shown as, if it is not a line's answer. */
-  #looseKind: Answer['kind'] = 'output'
+  /** True if each line has one output, so that the contract's other messages are shown as notices. */
+  #isAligned = false
+  /** True if the lines travel as a series of signed requests, of which many share a signature. */
+  #isSeries = false
   /** True if the program is a command, which gets each line exactly as it has ended. */
   isCommand = false
   /** The last ledger that has settled an input. */
@@ -108,6 +117,8 @@ export class UserSession {
   #failure: Error | null = null
   /** The node's rate limit, or null until the node has announced it. */
   #rate: TokenBucket | null = null
+  /** Says what that limit is, until it has been shown. */
+  #rateNote: string | null = null
   readonly #signedOutputs = new RawOutputs((output) => this.#output(output))
   readonly #changes = new Changes()
   /** The client's outputs and notices, and the same events for signed lines. */
@@ -153,7 +164,8 @@ export class UserSession {
     const form = line && (await askForm(line, timeoutMs, () => this.#failure, asksOnce))
     if (form?.frames !== true) return false
     this.isCommand = form.lineEnds === true
-    if (isAligned) this.#looseKind = 'notice'
+    this.#isAligned = isAligned
+    this.#isSeries = isAligned && this.#terms !== null
     this.#answers = new LineAnswers((answer) => {
       if (answer.isFiller && !isAligned) return
       this.show({ kind: 'output', text: formatFrame(answer), bytes: answer.payload.length }, true)
@@ -164,14 +176,24 @@ export class UserSession {
   /** Sends one line as an input; its line end lets an `fdlist` contract tell inputs apart. */
   sendLine(line: string, end = this.lineEnd): void {
     if (this.#failure !== null) throw this.#failure
-    const [framed, plain] = this.isCommand ? [line + end, line + end] : [line, line + this.lineEnd]
-    const { id: frameId, content = Buffer.from(plain) } = this.#answers?.frame(framed) ?? {}
-    if (this.#signs) return void this.#sendSigned(content, frameId)
+    const frameId = this.#answers?.add()
+    const ownEnd = frameId === undefined ? this.lineEnd : ''
+    const payload = Buffer.from(line + (this.isCommand ? end : ownEnd))
+    const isFramed = frameId !== undefined && !this.#isSeries
+    const content = isFramed ? Buffer.from(encodeFrame({ id: frameId, kind: 'request', payload })) : payload
+    if (this.#isSeries || this.#signs) return void this.#sendSigned(content, frameId)
     const { challenge, publicKey } = this.client
     const ordinal = this.client.send(content.toString())
     this.#sent++
-    if (challenge !== null)
-      this.#open.set(inputIdOf(publicKey, challenge, ordinal, content), { place: `${challenge} ${ordinal}`, frameId })
+    if (challenge === null) return
+    this.#track(inputIdOf(publicKey, challenge, ordinal, content), frameId, content.length, `${challenge} ${ordinal}`)
+  }
+
+  /** Stands for a line that cannot be sent. */
+  refuseLine(cause: string): void {
+    const id = `unsent ${this.#sent++}`
+    this.#track(id, this.#answers?.add(), 0)
+    this.#settle(id, 'lost', cause)
   }
 
   /** Stands for an empty line, which is not sent. */
@@ -185,16 +207,26 @@ export class UserSession {
     while (this.#rate === null && this.#failure === null && performance.now() < endMs) await this.#changes.next(endMs)
   }
 
-  /** Waits until the rate limit allows another input. The node disconnects users who exceed the limit. */
-  async waitForTurn(): Promise<void> {
-    while (this.#failure === null && this.#rate?.take() === false) await this.#changes.next(performance.now() + TURN_MS)
+  /** Waits until there is room for another input, and the rate limit allows it. */
+  async waitForTurn(timeoutMs: number): Promise<void> {
+    const most = this.#isSeries ? OPEN_MAX.inSeries : OPEN_MAX.inputs
+    await this.#waitWhile(() => this.#open.size >= most || this.#openBytes > OPEN_MAX.bytes, timeoutMs)
+    while (this.#failure === null && this.#rate?.take() === false) {
+      if (this.#isSeries && this.#rateNote !== null) this.show({ kind: 'notice', text: this.#rateNote, bytes: 0 })
+      this.#rateNote = null
+      await this.#changes.next(performance.now() + TURN_MS)
+    }
   }
 
-  /** Waits until at most `left` inputs are unsettled. Throws if the connection ends, or no input settles for `timeoutMs`. */
-  async waitUntilSettled(timeoutMs: number, left = 0): Promise<void> {
+  waitUntilSettled(timeoutMs: number): Promise<void> {
+    return this.#waitWhile(() => this.#open.size > 0, timeoutMs)
+  }
+
+  /** Throws if the connection ends, or no input settles for `timeoutMs`. */
+  async #waitWhile(isWaiting: () => boolean, timeoutMs: number): Promise<void> {
     const startMs = performance.now()
     const movedMs = LINES.get(this.client)?.transfers.stopwatch()
-    while (this.#open.size > left) {
+    while (isWaiting()) {
       const open = `${partOf(this.#open.size, this.#sent)} not settled`
       if (this.#failure !== null) throw new CliError(`${this.#failure.message}: ${open}`)
       const endMs = Math.max(startMs, this.#settledMs) + timeoutMs + (movedMs?.() ?? 0)
@@ -209,6 +241,13 @@ export class UserSession {
   countRead(verdict: Verdict): void {
     this.#sent++
     this.#counts[verdict]++
+  }
+
+  /** Goes on with the script of another user's session, all of whose inputs are settled. */
+  takeCounts(earlier: UserSession): void {
+    this.#sent = earlier.#sent
+    this.#lost = earlier.#lost
+    Object.assign(this.#counts, earlier.#counts)
   }
 
   /**
@@ -232,37 +271,66 @@ export class UserSession {
     throw new ScriptFailure(facts.filter((fact) => fact !== false).join('; '), exitCode)
   }
 
-  get #signs(): boolean {
+  get #terms(): Terms | null {
     const calls = LINES.get(this.client)?.calls
-    const terms = calls ? Terms.of(calls) : null
+    return calls ? Terms.of(calls) : null
+  }
+
+  get #signs(): boolean {
+    const terms = this.#terms
     if (this.signing === 'always' || terms === null) return this.signing === 'always'
     return this.signing === 'if-possible' || terms.signedOnly
   }
 
+  #track(id: string, frameId: string | undefined, bytes: number, place = id): void {
+    this.#open.set(id, { place, frameId, bytes })
+    this.#openBytes += bytes
+  }
+
   async #sendSigned(content: Uint8Array, frameId: string | undefined): Promise<void> {
     const id = `signed ${this.#sent++}`
-    this.#open.set(id, { place: id, frameId })
+    this.#track(id, frameId, content.length)
     try {
-      // The session has its own timeout, which restarts whenever an input is settled.
-      const answer = await this.client.requestRaw(content, { timeoutMs: Number.POSITIVE_INFINITY })
-      this.#signedOutputs.take(answer)
-      this.#notice({ notice: 'inputs_settled', seq: answer.seq, status: 'ok', ids: [id] })
+      const seq = await (this.#isSeries ? this.#runInSeries(content, frameId as string) : this.#runRaw(content))
+      this.#notice({ notice: 'inputs_settled', seq, status: 'ok', ids: [id] })
     } catch (error) {
-      const { code, seq } = error as HotPocketClientError
-      // A failed or void ledger has been shown as a notice, and a closed connection is the session's failure.
-      const isShown = (code === 'no_effect' && seq !== undefined) || code === 'closed' || code === 'aborted'
-      if (!isShown) this.show({ kind: 'notice', text: messageOf(error), bytes: 0 })
-      if (code === 'answer_dropped') this.#settle(id, 'open')
-      else if (code === 'no_effect' || NOT_TAKEN.has(code)) this.#settle(id, 'lost')
+      const { code, message, seq } = error as HotPocketClientError
+      // A closed connection is the session's failure.
+      if (code === 'closed' || code === 'aborted') return
+      // The program's gate has refused the line, which is as if its handler had.
+      const isRefused = code === 'contract_error'
+      if (isRefused && frameId !== undefined) {
+        this.#answers?.take({ id: frameId, kind: 'error', payload: Buffer.from(message) })
+        this.#settle(id, 'executed')
+      } else {
+        const isLost = isRefused || code === 'no_effect' || NOT_TAKEN.has(code)
+        // A failed or void ledger has been shown as a notice.
+        const isShown = code === 'no_effect' && seq !== undefined && !this.#isSeries
+        this.#settle(id, isLost ? 'lost' : 'open', isShown ? undefined : message)
+      }
       this.#changes.notify()
     }
+  }
+
+  /** Returns the number of the ledger. */
+  async #runInSeries(payload: Uint8Array, frameId: string): Promise<number> {
+    const executed = await this.client.requestInSeries(payload)
+    this.#answers?.take({ id: frameId, ...answerOfExecuted(executed) })
+    return executed.seq ?? 0
+  }
+
+  async #runRaw(content: Uint8Array): Promise<number> {
+    // The session has its own timeout, which restarts whenever an input is settled.
+    const answer = await this.client.requestRaw(content, { timeoutMs: Number.POSITIVE_INFINITY })
+    this.#signedOutputs.take(answer)
+    return answer.seq
   }
 
   #output(output: Output): void {
     const parts = splitFrames(output.bytes)
     const loose = parts.filter((part) => !isFrame(part) || this.#answers?.take(part) !== true)
     if (loose.length > 0 || parts.length === 0)
-      this.show({ kind: this.#looseKind, text: textOf(loose), bytes: output.bytes.length })
+      this.show({ kind: this.#isAligned ? 'notice' : 'output', text: textOf(loose), bytes: output.bytes.length })
     this.events.emit('output', output)
   }
 
@@ -277,7 +345,11 @@ export class UserSession {
       // A rate of zero would block the session forever. The lines are sent instead, and the node refuses them.
       if (perMinute >= 1 && left >= 0) {
         this.#rate = new TokenBucket((perMinute * RATE_SHARE) / 60, Math.max(1, left - perMinute * LATE_SHARE))
+        this.#rateNote = `this node takes only ${perMinute} lines a minute from one user: its operator can raise pubmaxcpm`
       }
+    } else if (this.#isSeries && LOST_LEDGER.includes(notice.notice)) {
+      // The series repeats the lines in smaller batches, and the bad line's answer will say what has happened.
+      this.#settledMs = performance.now()
     } else {
       if (notice.notice === 'input_refused') this.#settle(this.#idOf(notice.input), 'lost')
       else if (notice.notice === 'input_dropped') this.#settle(notice.id, 'lost')
@@ -286,12 +358,15 @@ export class UserSession {
     this.#changes.notify()
   }
 
-  #settle(id: string | undefined, fate: keyof typeof VERDICT_OF_FATE): void {
+  #settle(id: string | undefined, fate: keyof typeof VERDICT_OF_FATE, cause?: string): void {
     const input = this.#open.get(id ?? '')
     if (id === undefined || input === undefined) return
     this.#open.delete(id)
+    this.#openBytes -= input.bytes
     if (fate === 'lost') this.#lost++
-    this.#counts[(input.frameId !== undefined && this.#answers?.end(input.frameId, fate)) || VERDICT_OF_FATE[fate]]++
+    if (cause !== undefined && !this.#isAligned) this.show({ kind: 'notice', text: cause, bytes: 0 })
+    const verdict = input.frameId === undefined ? undefined : this.#answers?.end(input.frameId, fate, cause)
+    this.#counts[verdict ?? VERDICT_OF_FATE[fate]]++
     this.#settledMs = performance.now()
   }
 

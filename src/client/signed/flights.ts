@@ -11,7 +11,7 @@
  * - A batch with a setback is resent only if no later batch is still at a node.
  * - A caller is told "refused" only if no node can have accepted the batch (`mayRun` is false).
  * - A request is signed again only if a receipt proves that it was not run. A lying node could otherwise have it run
- *   as often as it likes.
+ *   as often as it likes. For a series, any failure is enough that its caller would be told is safe to repeat.
  *
  * Example: batches 1 and 2 are sent, and the node rejects 1 as busy. If it rejects 2 as well, 1 is resent, and 2
  * follows after 1's outcome. If 2 runs instead, 1 must not run after it, so 1 fails. If another node may still have 1,
@@ -25,7 +25,7 @@ import { HotPocketClientError, isUncertain } from '../errors.ts'
 import type { Notice } from '../messages.ts'
 import type { Executed, SignedBatch } from './batch.ts'
 import type { NoAnswers, Reply } from './outcome.ts'
-import type { Caller } from './request-queue.ts'
+import type { Caller, Sender } from './request-queue.ts'
 import { Terms } from './terms.ts'
 
 /** After these codes the same node may do better a moment later. */
@@ -64,7 +64,9 @@ export interface FlightEvents {
   /** A batch has ended, or wants to be sent again. */
   changed(): void
   /** A batch has its answers. `notRun` are its callers whose requests must be signed again, before all that wait. */
-  answered(flight: Flight, notRun: Caller[]): void
+  answered(flight: Flight, notRun: Caller[], answerBytes: number): void
+  /** A batch of a series has failed as a whole. Its requests must be signed again, in smaller batches. */
+  split(callers: Sender[]): void
   /** A ledger with a batch was void or failed. */
   lostLedger(notice: Notice): void
   /** A caller has got a ticket in place of an outcome. */
@@ -235,8 +237,17 @@ export class Flights {
       const { code, seq, reason } = results
       this.events.lostLedger({ notice: code === 'void' ? 'ledger_void' : 'execution_failed', seq, reason })
     }
-    if (this.#isFinal(flight, results)) this.#giveUp(flight, results, url)
-    else this.#retry(flight, results)
+    if (!this.#isFinal(flight, results)) this.#retry(flight, results)
+    else if (this.#maySplit(flight, results)) {
+      this.#flights.delete(flight)
+      this.events.split(flight.callers as Sender[])
+    } else this.#giveUp(flight, results, url)
+  }
+
+  /** True if no request of the batch can run any more, and one of them may have caused that. */
+  #maySplit({ callers, number, mayRun }: Flight, { status, seq }: NoAnswers): boolean {
+    if (number !== this.#made || callers.length < 2 || !(callers[0] as Sender).request.isInSeries) return false
+    return status === 'not_executed' ? seq !== null : status === 'refused' && !mayRun
   }
 
   /** Requests that were not run are sent again, unless they would then run after a later request. */
@@ -258,7 +269,8 @@ export class Flights {
       if (caller !== undefined && wantsRepeat && isProven && result.isNotRun) notRun.push(caller)
       else caller?.resolve(result)
     }
-    this.events.answered(flight, notRun)
+    const answerBytes = results.reduce((sum, { answer }) => sum + (answer?.payload.length ?? 0), 0)
+    this.events.answered(flight, notRun, answerBytes)
   }
 
   #isFinal(flight: Flight, { status, code }: NoAnswers): boolean {

@@ -6,7 +6,7 @@
  * A watchdog fails over to the next node if the oldest batch gets no outcome in time.
  *
  * Invariants: requests are sent in the order of their calls, and a request whose batch may have been sent is never
- * signed again, because both batches could run. The exception is one whose receipt says that it was not run.
+ * signed again, because both batches could run. flights.ts has the exceptions.
  */
 import { Changes } from '../../base/util/collections/changes.ts'
 import { backoffAfter } from '../../base/util/pause.ts'
@@ -89,11 +89,14 @@ export class Outbox {
       leftInDoubt: (batch) => {
         if (!batch.isResumed) this.inDoubt.add(batch)
       },
-      answered: ({ underWay }, notRun) => {
-        this.#window.answered(underWay)
-        for (const caller of notRun) this.#flightOf.delete(caller)
+      answered: ({ underWay }, notRun, answerBytes) => {
+        this.#window.answered(underWay, answerBytes)
         // Only a batch from a ticket has callers without a request.
-        if (notRun.length > 0) this.#queue.putBack(notRun as Sender[])
+        this.#signAgain(notRun as Sender[])
+      },
+      split: (callers) => {
+        this.#window.seriesRoom = Math.ceil(callers.length / 2)
+        this.#signAgain(callers)
       },
       changed: () => this.#pumpSoon()
     })
@@ -162,6 +165,11 @@ export class Outbox {
     })
   }
 
+  #signAgain(callers: Sender[]): void {
+    for (const caller of callers) this.#flightOf.delete(caller)
+    this.#queue.putBack(callers)
+  }
+
   #follow(caller: Caller, ending: Ending): void {
     ending.addEventListener('abort', () => {
       // A call that has its result ends with the reason null.
@@ -218,7 +226,7 @@ export class Outbox {
     const terms = Terms.of(calls)
     for (let head = this.#queue.head; head !== undefined; head = this.#queue.head) {
       if (calls.isUntrusted && this.#leavesBadTerms(terms, head.request)) break
-      const { payload, isRaw, sendUnsigned } = head.request
+      const { payload, isRaw, isInSeries, sendUnsigned } = head.request
       if (sendUnsigned !== undefined && !calls.isUntrusted && terms?.signedOnly !== true) {
         // A ledger would run it before the batches under way.
         if (this.#flights.size > 0 && !this.#isOverdue) break
@@ -226,8 +234,7 @@ export class Outbox {
       } else if (terms === null) this.#queue.shift().reject(cannotSign(calls.url))
       else if (batchBytesOf(payload) > terms.batchBytes) this.#queue.shift().reject(tooLarge(payload, terms, calls.url))
       else {
-        // A closing client hands over all that it can.
-        const window = this.#isFlushing ? terms.batchMessages : this.#window.roomBeside(this.#flights.underWay, terms)
+        const window = this.#roomFor(terms, isInSeries === true)
         if (this.#flights.size >= FLIGHTS_MAX || window < 1) break
         const gatherMs = isRaw || this.#isFlushing ? 0 : this.#flights.size * GATHER_MS
         const waitMs = Math.max(this.#queue.waitMs, this.#sealedMs + gatherMs - performance.now())
@@ -238,6 +245,13 @@ export class Outbox {
       }
     }
     return Number.POSITIVE_INFINITY
+  }
+
+  /** How many requests the next batch may hold. A closing client hands over all that it can. */
+  #roomFor(terms: Terms, isInSeries: boolean): number {
+    if (this.#isFlushing) return terms.batchMessages
+    if (isInSeries) return this.#flights.size > 0 ? 0 : Math.min(terms.fits, this.#window.seriesRoom)
+    return this.#window.roomBeside(this.#flights.underWay, terms)
   }
 
   /** An untrusted node's terms may fail a request only after the other nodes have been tried. */

@@ -6,6 +6,7 @@ import { REQUEST_BATCH } from '../../base/codec/request-batch.ts'
 import { TokenBucket } from '../../base/util/rates/token-bucket.ts'
 import type { Notice } from '../messages.ts'
 import { batchBytesOf, type Executed } from './batch.ts'
+import { SERIES_BYTES } from './send-window.ts'
 import type { Terms } from './terms.ts'
 
 /** Requests share a batch only up to this size, so that a large one does not hold up many small ones. */
@@ -20,6 +21,11 @@ export interface Outgoing {
   lifeMs: number
   /** Only an input of `send` has this. It goes unsigned if the network takes that. */
   sendUnsigned?: () => Promise<Executed>
+  /**
+   * The requests of a series travel one batch at a time. A batch that fails as a whole can then be repeated in halves,
+   * so that a bad request fails alone, and the others keep their order.
+   */
+  isInSeries?: boolean
   /** True if it was made before all that wait. */
   goesFirst?: boolean
   /** A request with this function shares no batch, so that its stored ticket can run no other request. */
@@ -119,9 +125,9 @@ export class RequestQueue {
   /** Takes the head, and as many of the next requests as may share its signature. */
   takeBatch(terms: Terms, window: number): Sender[] {
     const taken = [this.shift()]
-    const { payload, isRaw, lifeMs, wantsReceipt, onTicket } = (taken[0] as Sender).request
+    const { payload, isRaw, lifeMs, wantsReceipt, onTicket, isInSeries } = (taken[0] as Sender).request
     const most = isRaw || onTicket !== undefined ? 1 : Math.min(terms.batchMessages, window, this.#rate?.left ?? window)
-    let room = Math.min(terms.batchBytes, SHARED_BYTES) - batchBytesOf(payload)
+    let room = Math.min(terms.batchBytes, isInSeries ? SERIES_BYTES : SHARED_BYTES) - batchBytesOf(payload)
     while (taken.length < most) {
       const next = this.head?.request
       if (next === undefined || next.isRaw || next.onTicket !== undefined) break

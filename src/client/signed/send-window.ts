@@ -16,9 +16,13 @@ const FIRST_WINDOW = 64
 const GROWTH = 16
 /** The node has the next batches at hand when a ledger ends. */
 const BATCHES_AHEAD = 4
+/** A batch of a series has about this much in requests, and in answers. That is far below the limits of a ledger. */
+export const SERIES_BYTES = 512 * 1024
 
 export class SendWindow {
   #proven = FIRST_WINDOW
+  /** How many requests the next batch of a series may hold. It begins with one, because a gate judges only the first. */
+  seriesRoom = 1
 
   /** How many requests the next batch may hold. */
   roomBeside(underWay: number, { fits }: Terms): number {
@@ -27,7 +31,8 @@ export class SendWindow {
   }
 
   /** @param underWay the requests that were under way once the answered batch was made */
-  answered(underWay: number): void {
+  answered(underWay: number, answerBytes: number): void {
     this.#proven = Math.max(FIRST_WINDOW, GROWTH * underWay)
+    this.seriesRoom = Math.ceil(underWay * Math.min(2, SERIES_BYTES / answerBytes))
   }
 }
