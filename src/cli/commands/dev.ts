@@ -12,7 +12,8 @@ Each line that you type is a message to the contract. "/read <message>" sends a 
 
 Example:
   hp-p2p dev
-  echo 'add 5' | hp-p2p dev --once`
+  echo 'add 5' | hp-p2p dev --once
+  printf 'invite bob\\n/user bob\\njoin\\n' | hp-p2p dev --once --user alice`
 
 export function addDevCommand(program: Command): void {
   program
@@ -24,6 +25,7 @@ export function addDevCommand(program: Command): void {
       '--once',
       'for tests: send the lines of stdin, or else the sample inputs, to a temporary network; print the answers'
     )
+    .option('--user <user>', 'with --once: send as this name or key file, until a line "/user <user>" names another')
     .option('-n, --nodes <n>', `number of nodes (default ${DEFAULT_NODES})`, wholeNumber(1, NODES_MAX))
     .option('--base-port <port>', 'the first port; each node takes ten (default 8080, or free ones)', portNumber)
     .addOption(adapterOption())

@@ -8,7 +8,7 @@
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { messageOf } from '../../base/util/thrown.ts'
-import { loadOrCreateKeyFile } from '../../client/node.ts'
+import { type KeyPair, loadOrCreateKeyFile } from '../../client/node.ts'
 import type { ConfirmOptions } from '../deploy/confirm-defaults.ts'
 import { Cluster, runCluster } from '../devnet/cluster.ts'
 import { ContractOutput } from '../devnet/contract-output.ts'
@@ -19,6 +19,7 @@ import { CliError, usageError } from '../errors.ts'
 import { untilSignal } from '../operator/long-task.ts'
 import { formatAnswer, type Line, openPrompt, type Prompt, readLines, showPlain } from '../terminal/lines.ts'
 import { printable, printLine, printNote } from '../terminal/output.ts'
+import { resolveKeyPair } from '../user/named-user.ts'
 import { inWorkFolder } from '../work-folder.ts'
 import { hintOnSilence } from './adapters/advice.ts'
 import type { AdapterChoice } from './adapters/choice.ts'
@@ -36,10 +37,12 @@ import { watchProject } from './watch.ts'
 
 export interface DevOptions extends DevNetworkOptions, ConfirmOptions {
   once?: boolean
+  user?: string
   adapter?: AdapterChoice
 }
 
 const RESET = '/reset'
+const USER = /^\/user (.*)$/
 /** A page in client/ takes the last of the first node's ten ports. */
 const PAGE_PORT_OFFSET = 9
 
@@ -74,20 +77,30 @@ class DevRun {
 
   /** Sends the piped lines, or else the sample, to a new network. Standard output gets only the answers. */
   async test(dir: string): Promise<void> {
-    const { nodes, basePort } = this.options
+    const { nodes, basePort, user } = this.options
+    const firstUser = user === undefined ? undefined : await resolveKeyPair(user)
     const open = (signal: AbortSignal) => {
       const prepared = foundingContractOf(this.project, this.options)
       return openNetwork({ dir, nodes, basePort, contract: undefined, prepared, hasColdNode: true, signal })
     }
     await this.#withCluster(open, async (cluster) => {
-      const conversation = await Conversation.open(cluster, this.project, undefined, showPlain)
+      let conversation = await Conversation.open(cluster, this.project, firstUser, showPlain)
+      const changeUser = async (keyPair: KeyPair) => {
+        const earlier = conversation
+        await earlier.close()
+        conversation = await Conversation.open(cluster, this.project, keyPair, showPlain)
+        conversation.session.takeCounts(earlier.session)
+        await conversation.matchAnswers()
+      }
       hintOnSilence(conversation.session.events, this.project.program.manifest.settings, this.#show)
       const sayAll = async () => {
         await conversation.matchAnswers()
         let isEmpty = true
         for await (const line of process.stdin.isTTY === true ? [] : this.#piped) {
           isEmpty = false
-          await conversation.say(...line)
+          const next = user === undefined ? undefined : USER.exec(line[0])?.[1]
+          if (next === undefined) await conversation.say(...line)
+          else await changeUser(await resolveKeyPair(next.trim()))
         }
         for (const line of isEmpty ? cluster.network.sample : []) await conversation.say(line)
       }
@@ -233,6 +246,7 @@ class DevRun {
 
 export async function runDev(named: string, options: DevOptions): Promise<void> {
   if (options.once && options.reset) throw usageError('--once always makes a new network: leave out --reset')
+  if (!options.once && options.user !== undefined) throw usageError('--user needs --once')
   const folder = resolve(named)
   if (!existsSync(join(folder, 'contract.json'))) {
     throw new CliError(`${folder} has no contract.json: go to a project, or make one with \`hp-p2p init <dir>\``)
