@@ -14,6 +14,7 @@ const BENCHES: Record<string, () => Promise<unknown>> = {
   drift: () => import('./bank/drift.ts'),
   events: () => import('./events.ts'),
   idle: () => import('./idle.ts'),
+  import: () => import('./import.ts'),
   load: () => import('./load/index.ts'),
   memory: () => import('./memory.ts'),
   multisig: () => import('./multisig/index.ts'),

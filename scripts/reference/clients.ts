@@ -71,7 +71,7 @@ export function describePythonClient(): string {
 
 [Clients](../clients.md#python) shows how to install and use it. Its docstrings explain each call, in your editor or with \`help()\`.
 
-It has no uploads, links, live lists, sealing, unsigned inputs or \`QuorumClient\`. It verifies neither receipts nor \`no_effect\`, and does not check [recoveries](../reference/clients.md#a-recovered-network).
+It has no links, live lists, sealing, unsigned inputs or \`QuorumClient\`. It verifies neither receipts nor \`no_effect\`, and does not check [recoveries](../reference/clients.md#a-recovered-network).
 
 ${likeJavaScript('../reference/client-library.md')}
 

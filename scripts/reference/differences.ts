@@ -73,6 +73,7 @@ export const PYTHON_CLIENT: Outline = {
       'With `receipt=True`, a call returns `(answer, receipt)`.',
       '`request_many` runs up to 1,024 messages in order under one signature, or 32 with receipts. It returns their answers, with a `ClientError` for each refusal.',
       '`read` with `raw=True` is `readRaw`. The answer of a contract without a library keeps its final newline. `on_cut_off` gets a named tuple of `seq` and `age_ms`.',
+      '`upload` takes a path, bytes or an open binary file, and guesses `type` from the name. Without `on_progress`, it shows its progress if standard error is a terminal. A file that changes meanwhile raises `OSError`.',
       '`read` decodes a file by its type, which can round a number. `download` returns its exact `bytes`, up to 256 MiB, with the `name` and `type` that a browser would get. Any other answer raises `bad_answer`.'
     ]
   },

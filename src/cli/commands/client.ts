@@ -1,6 +1,6 @@
 /**
  * `hp-p2p client` acts as a user of a contract. It has three kinds of mode: lines from a prompt, from stdin or from
- * `--send`; single calls (`--request`, `--read`, `--link`, `--outcome`); and a subscription to events.
+ * `--send`; single calls (`--request`, `--read`, `--link`, `--outcome`), with or without a file; and a subscription to events.
  *
  * Scripts rely on the exit codes of ../user/verdicts.ts. For a signed request in doubt, its ticket, which holds the signed
  * bytes, lets `--outcome` find out more without running the request twice.
@@ -25,7 +25,9 @@ import {
   type QuorumClient,
   type QuorumOptions,
   type RawAnswer,
+  type ReadOptions,
   type Receipt,
+  type RequestOptions,
   type WithReceipt
 } from '../../client/node.ts'
 import { decodeTicket } from '../../client/signed/ticket.ts'
@@ -38,6 +40,7 @@ import { openInteractiveSession, sendLines, sendOneByOne, showOnOneLine, showPla
 import { formatJson, printable, printLine, printNote } from '../terminal/output.ts'
 import { noteCutOff, noteIfFile, noteUnproven, unprovenMark } from '../user/caveats.ts'
 import { connectQuorum, connectUser } from '../user/connect.ts'
+import { checkDownload, download, openUpload, upload } from '../user/files.ts'
 import { phraseOption, readPhraseFile, readPipedKey, type UserOptions } from '../user/key-pair.ts'
 import { ReceiptFile } from '../user/receipt-file.ts'
 import { type Answer, answerOf, SESSION_NOTICES, type Signing, UserSession } from '../user/session.ts'
@@ -52,6 +55,8 @@ interface ClientOptions extends RecoveryOption, SubscribeFlags, UserOptions {
   outcome?: string
   read?: string[]
   link?: string
+  upload?: string
+  download?: string
   after?: number
   lines?: boolean
   receipt?: string
@@ -71,12 +76,16 @@ Example:
   hp-p2p client ws://localhost:8080 --network ID --request 'add 5' --receipt receipt.json
   hp-p2p client ws://localhost:8080 --network ID --outcome TICKET
   hp-p2p client wss://other.example --network ID --verify --read get
-  curl -fo offer.age "$(hp-p2p client ws://localhost:8080 --key user.key --link 'download 7')"
+  hp-p2p client ws://localhost:8080 --key user.key --request 'attach 7' --upload offer.pdf
+  hp-p2p client ws://localhost:8080 --key user.key --read 'download 7' --download copy.pdf
   hp-p2p client --package vendor/hp-p2p
   hp-p2p client --python > hp_client.py`
 
 /** The longest wait for one node while there is another to try. */
 const PATIENCE_MS = 10_000
+
+/** The default of `--timeout` for a file, whose transfer is worth waiting for a node's restart. */
+const TRANSFER_TIMEOUT_S = 600
 
 const signingOf = ({ network }: ClientOptions): Signing => (network === undefined ? 'if-needed' : 'always')
 
@@ -145,12 +154,19 @@ async function runScripted(urls: string[], options: ClientOptions): Promise<void
   await client.close()
 }
 
-/** Prints only the answers to these messages, and fails at the first error. */
+type Asked = ReadOptions & RequestOptions & { timeoutMs: number }
+
+/**
+ * Prints only the answers to these messages, and fails at the first error.
+ *
+ * @param transfer makes the call together with a file
+ */
 async function runCalls(
   client: HotPocketClient | QuorumClient,
   call: Call,
   messages: string[],
-  options: ClientOptions
+  options: ClientOptions,
+  transfer?: (message: string, asked: Asked) => Promise<unknown>
 ): Promise<void> {
   /** The mark of the read that is under way. */
   let cutOff: CutOff | undefined
@@ -164,7 +180,7 @@ async function runCalls(
         printLine(formatJson({ ...answer, seq: client.seenSeq, ...unproven, ...(cutOff && { cutOff }) }))
     : showPlain
   // A receipt holds its answer, and `verify -` takes nothing but receipts.
-  const show = options.receipt === STDIO ? () => {} : print
+  const show = options.receipt === STDIO || options.download === STDIO ? () => {} : print
   const { after } = options
   const timeoutMs = options.timeout * 1000
   let receipts: ReceiptFile | undefined
@@ -197,12 +213,12 @@ async function runCalls(
     hasSent = true
     for (const message of messages) {
       cutOff = undefined
-      const result = caller[call](message, asked)
+      const result = transfer?.(message, asked) ?? caller[call](message, asked)
       const isRaw = call === 'outcome' && decodeTicket(message).batch.isRaw
       const value = await (receipts === undefined ? result : keepReceipt(result, receipts))
       if (isRaw) show(answerOf((value as RawAnswer).text ?? (value as RawAnswer).bytes))
       else show(answerOf((receipts === undefined ? value : (value as WithReceipt<Message>).answer) as Message))
-      if (call === 'read') noteIfFile(value)
+      if (call === 'read' && transfer === undefined) noteIfFile(value)
       answered++
     }
   } catch (error) {
@@ -231,7 +247,10 @@ async function explainFailure(error: unknown, call: Call, loss: string, after: n
   if (!(error instanceof HotPocketClientError) || error.code === 'contract_error') return messageOf(error)
   const lag = after === undefined ? '' : `; the node may not have reached ledger ${after}, which --after requires`
   // The library's advice names its own calls.
-  const words = error.message.replace('`requestRaw` or `send`', '--send').replace('`onCutOff`', '--stale')
+  const words = error.message
+    .replace('`requestRaw` or `send`', '--send')
+    .replace('`onCutOff`', '--stale')
+    .replace('use `read`', 'leave out --download')
   const message = words + (error.code === 'timeout' ? loss || lag : '')
   const { ticket } = error
   if (ticket === undefined) return message
@@ -266,6 +285,18 @@ async function runOutcome(urls: string[], given: string, options: ClientOptions)
       : new CliError(messageOf(error), EXIT.inDoubt)
   })
   await runCalls(client, 'outcome', tickets, options)
+}
+
+async function runUpload(urls: string[], path: string, options: ClientOptions): Promise<void> {
+  const file = await openUpload(path)
+  const client = await connect(urls, options, true)
+  await runCalls(client, 'request', options.request ?? [], options, (...call) => upload(client, file, ...call))
+}
+
+async function runDownload(urls: string[], path: string, options: ClientOptions): Promise<void> {
+  await checkDownload(path, options.json)
+  const client = await connect(urls, options, true)
+  await runCalls(client, 'read', options.read ?? [], options, (...call) => download(client, path, ...call))
 }
 
 async function runLink(urls: string[], message: string, options: ClientOptions): Promise<void> {
@@ -319,7 +350,15 @@ function checkVerify({ verify, network, agree, read, subscribe }: ClientOptions)
   if (agree !== undefined) throw usageError('--verify and --agree cannot be used together')
 }
 
-async function runClient(given: string[], options: ClientOptions): Promise<void> {
+function checkTransfer({ upload, download, request, read, subscribe, agree, receipt }: ClientOptions): void {
+  if (upload !== undefined && request?.length !== 1) throw usageError('--upload takes only one --request')
+  if (download !== undefined && (read?.length !== 1 || subscribe !== undefined))
+    throw usageError('--download needs one --read, without --subscribe')
+  if ((upload ?? download) !== undefined && (agree ?? receipt) !== undefined)
+    throw usageError('--agree and --receipt cannot be used with a file')
+}
+
+async function runClient(given: string[], options: ClientOptions, command: Command): Promise<void> {
   if (options.package !== undefined) {
     if (given.length > 0) throw usageError('--package does not connect to a node: omit the address')
     if (options.python) throw usageError('--package and --python cannot be used together')
@@ -333,6 +372,9 @@ async function runClient(given: string[], options: ClientOptions): Promise<void>
     return void process.stdout.write(await readFile(join(PACKAGE_DIR, 'dist/sdk/hp_client.py')))
   }
   if (given.length === 0) throw usageError("missing required argument 'url', such as ws://localhost:8080")
+  if (options.upload !== undefined) options.request ??= ['']
+  if ((options.upload ?? options.download) !== undefined && command.getOptionValueSource('timeout') === 'default')
+    options.timeout = TRANSFER_TIMEOUT_S
   if (options.receipt !== undefined && (options.request ?? options.outcome) === undefined)
     throw usageError('--receipt needs --request or --outcome')
   if (options.ticket !== undefined && options.request === undefined) throw usageError('--ticket needs --request')
@@ -347,12 +389,16 @@ async function runClient(given: string[], options: ClientOptions): Promise<void>
   const urls = given.map(readAddress)
   checkAgree(urls, options)
   checkVerify(options)
+  checkTransfer(options)
   refuseSharedStdin({
     'the key': (options.key ?? options.phrase) === STDIO,
     'the tickets': options.outcome === STDIO,
+    'the file': options.upload === STDIO,
     'the lines to send': one === undefined || one === 'lines'
   })
   if (options.subscribe !== undefined) return runSubscription(urls, options)
+  if (options.upload !== undefined) return runUpload(urls, options.upload, options)
+  if (options.download !== undefined) return runDownload(urls, options.download, options)
   if (options.request !== undefined)
     return runCalls(await connectCaller(urls, options), 'request', options.request, options)
   if (options.outcome !== undefined) return runOutcome(urls, options.outcome, options)
@@ -374,9 +420,11 @@ export function addClientCommand(program: Command): void {
     .addOption(phraseOption())
     .option('--send <text>', 'send this as a line, and wait until it is executed; repeatable', collect)
     .option('--request <text>', 'send a signed request to a contract that uses a contract library; repeatable', collect)
+    .option('--upload <file>', 'upload this file, with the text of --request as its message')
     .option('--ticket <file>', 'with --request: write each request\u2019s ticket to this new file before it is sent')
     .option('--outcome <ticket>', 'print the answer to the request of a ticket, or of each in a file')
     .option('--read <text>', 'send a read-only request, which takes no ledger', collect)
+    .option('--download <file>', 'with --read: save the file that the contract answers with, under this new name')
     .option('--stale', 'with --read: accept the old data of a node that is cut off, if no other node does better')
     .option('--link <text>', 'print an address that runs this read as the user for an hour, such as to download a file')
     .option(
@@ -408,7 +456,7 @@ export function addClientCommand(program: Command): void {
       wholeNumber(1, Number.MAX_SAFE_INTEGER)
     )
     .option('--receipt <file>', 'with --request or --outcome: write the receipts to this file, for `hp-p2p verify`')
-    .option('--timeout <seconds>', 'give up when nothing has been executed for this long', seconds, 10)
+    .option('--timeout <seconds>', 'give up when nothing has been executed for this long; 600 for a file', seconds, 10)
     .option('--recovery <hash>', 'accept this recovery, given as SEQ:HASH; repeatable', collectNumberedRecovery)
     .option('--json', 'print each output and notice as a JSON line')
     .option('--package <folder>', 'write the JavaScript client library there, as an npm package without the node')

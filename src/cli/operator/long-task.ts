@@ -17,6 +17,8 @@ export type OnProgress = (seq: number, last?: number | null, share?: number) => 
 interface ProgressOptions extends JsonOption {
   /** Also prints a line now and then if there is no terminal. Scheduled commands must not, or cron would mail them. */
   isLogged?: boolean
+  /** For work that does not count ledgers. */
+  describe?(done: number, total: number): string
 }
 
 /** Shows on a terminal which ledger `work` has reached and how long the rest will take, unless the command prints JSON. */
@@ -31,11 +33,13 @@ export async function withProgress<T>(
   try {
     return await work((seq, last, share) => {
       const isFirst = shownMs === null
-      if (shownMs !== null && performance.now() - shownMs < (isTerminal ? TERMINAL_MS : LOG_MS)) return
+      const isRecent = shownMs !== null && performance.now() - shownMs < (isTerminal ? TERMINAL_MS : LOG_MS)
+      if (isRecent && !(isTerminal && seq === last)) return
       shownMs = performance.now()
-      const rest = last ? ` of ${last}${timeLeft.describe(seq, last)}` : timeLeft.describe(share ?? 0, 1)
-      if (isTerminal) process.stderr.write(`\rledger ${seq}${rest} \x1b[K`)
-      else if (!isFirst) printNote(`ledger ${seq}${rest}`)
+      const reached = options.describe?.(seq, last ?? 0) ?? `ledger ${seq}${last ? ` of ${last}` : ''}`
+      const text = reached + (last ? timeLeft.describe(seq, last) : timeLeft.describe(share ?? 0, 1))
+      if (isTerminal) process.stderr.write(`\r${text} \x1b[K`)
+      else if (!isFirst) printNote(text)
     })
   } finally {
     if (isTerminal && shownMs !== null) printNote('')

@@ -37,5 +37,5 @@ export function noteCutOff({ seq, ageMs }: CutOff): void {
 export function noteIfFile(answer: unknown): void {
   if (typeof answer !== 'object' || answer === null || !('size' in answer)) return
   if (Object.keys(answer).sort().join() !== 'name,size,type') return
-  printNote('hp-p2p: if this describes a file, --link in place of --read prints an address to download it from')
+  printNote('hp-p2p: if this describes a file, --download saves it')
 }

@@ -10,7 +10,7 @@ import os
 import struct
 import time
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, BinaryIO
 
 from .batches import _ALL, _BATCH_MESSAGES_MAX, _Batch, _CLOCK_LAG_MOST, _LIFE_MOST, _LIFE_USUAL, _encode, _expiry_of, _parse_ticket, _scan_batch, _ticket_of
 from .errors import ClientError, _MALFORMED, _NETWORK_ERRORS, _Retry, _Unsent
@@ -20,6 +20,7 @@ from .node import _Node, _PROXY_REFUSALS, _Result, _is_transient, _pause_of
 from .replies import CutOff, _Info, _Reply, _cut_off_of, _or_raise, _parse_answers, _parse_condition
 from .search import _Search
 from .subscription import Subscription
+from .uploads import _Upload, _about, _open_source, _terminal_progress
 
 if TYPE_CHECKING:
     import ssl
@@ -134,6 +135,27 @@ class Client:
         """
         return self._read(message, raw, after, on_cut_off, (lambda reply: reply.body) if raw else _value_of)
 
+    def upload(
+        self,
+        file: bytes | str | os.PathLike | BinaryIO,
+        message: object = "",
+        name: str | None = None,
+        type: str | None = None,
+        on_progress: Callable[[int, int], object] | None = None,
+        timeout: float = 600,
+        on_ticket: Callable[[str], object] | None = None,
+    ) -> Any:
+        """Stores a file in the contract, whose handler then gets the message with `request.file`, once. Returns its answer.
+
+        - `file` is a path, bytes, or an open binary file. `name` and `type` follow from its path by default.
+        - `on_progress(stored, size)` replaces the progress line, which appears if standard error is a terminal.
+        - `timeout` is how long the upload may make no progress. Within that it resumes, also at another node.
+        - `on_ticket(ticket)` gets the ticket of the last step, which runs the handler.
+        """
+        with _open_source(file) as source, contextlib.ExitStack() as stack:
+            on_progress = on_progress or stack.enter_context(_terminal_progress())
+            return _Upload(self, source, timeout).run(_about(file, name, type), _encode(message), on_progress, on_ticket)
+
     def download(self, message: object, after: int = 0, on_cut_off: Callable[[CutOff], object] | None = None) -> File:
         """Like `read`, for a contract that answers with a file of up to 256 MiB. Any other answer raises `bad_answer`."""
         no_file = ClientError("bad_answer", "the contract's answer is no file: use read")
@@ -185,6 +207,11 @@ class Client:
             self._seen.add((network, seq))
             self._seen.difference_update([old for old in self._seen.copy() if old[0] != network or old[1] < seq])
             self._seen.difference_update([old for old in outdated if old[1] > seq])
+
+    def _batch_bytes(self) -> int | None:
+        """The largest batch that the current node takes, if it has said that."""
+        info = self._nodes[self._first]._info
+        return None if info is None else info.batch_bytes
 
     def _sign(self, data: bytes) -> dict[str, str | int]:
         return {"HP-User": self.key.public_key, "HP-Signature": self.key.sign(data).hex()}
