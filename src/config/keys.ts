@@ -206,11 +206,11 @@ const nodeKeys = {
   }),
   restrict: switchKey({
     fallback: false,
-    doc: 'Close the network: admit only the validators, their guests, and the nodes in `observers`. `new` turns it on, and `join` takes it from the network.'
+    doc: 'Close the network: take only the validators, the nodes that they admit, and those in `observers`. `new` turns it on, and `join` takes it from the network.'
   }),
   observers: publicKeysKey({
     max: 1024,
-    doc: 'The public keys of the nodes that `restrict` admits besides the validators and their guests.'
+    doc: 'The public keys of the nodes that `restrict` admits besides the validators and the nodes that they admit.'
   }),
   name: nameKey,
   names: namesKey,

@@ -28,7 +28,8 @@ export function describeLostGuests({ config, guests }: NodeView, validator: Publ
   const all = config.network.restrict ? guests.lists.list() : []
   const lost = all.filter(({ key }) => all.every((other) => other.key !== key || other.host === validator))
   return lost.map(
-    ({ key }) => `the removal shuts out its guest ${key}: another validator can keep it by \`hp-p2p peers admit\``
+    ({ key }) =>
+      `the removal shuts out the admitted node ${key}: another validator can keep it by \`hp-p2p peers admit\``
   )
 }
 
@@ -42,7 +43,7 @@ export async function admitGuest(node: NodeView, publicKey: PublicKey): Promise<
     await node.heldGuests.confirm(publicKey)
     return { publicKey }
   }
-  if (!isValidator) throw new AdminError('refused', 'this node is an observer: only validators have guests')
+  if (!isValidator) throw new AdminError('refused', 'this node is an observer: only validators admit nodes')
   if (node.chain.isValidator(publicKey)) throw new AdminError('refused', 'that node is a validator, and needs no host')
   if (!node.guests.lists.hasRoomFor(publicKey))
     throw new AdminError('refused', `this node has ${OBSERVERS_MAX} guests: \`hp-p2p peers expel\` one first`)
@@ -69,8 +70,9 @@ export async function expelGuest(node: NodeView, publicKey: PublicKey): Promise<
   if (wasGuest) node.log.info({ peer: publicKey }, `the operator has expelled node ${publicKey}`)
   const way = checkShutOut(node, publicKey)
   if (way !== null)
-    throw new AdminError('refused', `${wasGuest ? 'that node is no longer a guest here, but ' : ''}${way}`)
-  if (!wasGuest) throw new AdminError('not-found', 'that node is not a guest: `hp-p2p peers guests` lists them')
+    throw new AdminError('refused', `${wasGuest ? 'that node is no longer admitted here, but ' : ''}${way}`)
+  if (!wasGuest)
+    throw new AdminError('not-found', 'that node is not admitted: `hp-p2p peers guests` lists those that are')
   return { publicKey }
 }
 
@@ -80,5 +82,5 @@ function checkShutOut({ config, chain, guests }: NodeView, key: PublicKey): stri
   if (!config.network.restrict) return `this node admits everybody: ${CLOSING_ADVICE}`
   if (config.network.observers.includes(key)) return 'hp.cfg lists it in "observers": take it out, and restart the node'
   const hosts = guests.lists.list().flatMap((guest) => (guest.key === key ? guest.host : []))
-  return hosts.length === 0 ? null : `it is the guest of validator ${hosts.join(', ')}, whose operator must expel it`
+  return hosts.length === 0 ? null : `it is admitted by validator ${hosts.join(', ')}, whose operator must expel it`
 }

@@ -158,7 +158,7 @@ function explainLostPaths(map: NetworkMap, next: Unl): string {
     const remedy =
       guest === undefined
         ? SECOND_RELAY
-        : `keep a guest as their relay, with \`hp-p2p peers admit <dir> ${guest.slice(0, 16)}\` on a validator that stays`
+        : `keep an admitted node as their relay, with \`hp-p2p peers admit <dir> ${guest.slice(0, 16)}\` on a validator that stays`
     return `, because the closed network would shut out their relay ${names(relays)}: first ${remedy}`
   }
   return `, because they lack links to each other, and only validators forward messages: first ${SECOND_RELAY}`

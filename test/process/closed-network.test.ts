@@ -173,7 +173,7 @@ describe('a closed network with a web server', { timeout: 300_000 }, () => {
 
   it('shuts out an expelled observer at all nodes, until a validator admits it', async () => {
     const key = observer.publicKey
-    expect(await fail('peers', 'expel', first.dir, key)).toContain(`guest of validator ${second.publicKey}`)
+    expect(await fail('peers', 'expel', first.dir, key)).toContain(`admitted by validator ${second.publicKey}`)
     await succeed('peers', 'expel', second.dir, key)
     await waitUntil('its exclusion', async () => !(await isConnected(first, observer)))
     expect(await isConnected(second, observer)).toBe(false)
@@ -184,7 +184,7 @@ describe('a closed network with a web server', { timeout: 300_000 }, () => {
 
   it('shuts out a removed validator with its guests', async () => {
     const removal = await callCli(['unl', 'remove', second.dir, first.dir, second.publicKey])
-    expect(removal.stdout + removal.stderr).toContain(`shuts out its guest ${observer.publicKey}`)
+    expect(removal.stdout + removal.stderr).toContain(`shuts out the admitted node ${observer.publicKey}`)
     await waitUntil('their exclusion', async () => (await first.peers()).every(({ connected }) => !connected))
     for (const { dir } of [second, observer]) await fail('peers', 'connect', dir, `${HOST}:${first.ports.peerport}`)
     expect((await first.peers()).map(({ publicKey }) => publicKey)).not.toContain(second.publicKey)

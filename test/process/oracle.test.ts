@@ -13,7 +13,7 @@ import { Random } from '../sim/random.ts'
 const SEEDS = [2, 7, 884_702, ...OLD_FAULTS.map(({ seed }) => seed)]
 const NEEDS = NEEDS_PYTHON.skip ? NEEDS_PYTHON : skipFor(findTracingLack())
 
-it('drawn servers answer and store under the adapter as they do alone', NEEDS, async () => {
+it('generated servers answer and store under the adapter as they do alone', NEEDS, async () => {
   await withOracle(await makeTempDir(), async (oracle) => {
     for (const seed of SEEDS) expect(await oracle.visit(drawScene(new Random(seed), 16)), `seed ${seed}`).toBeNull()
     expect(oracle.counts.equal).toBeGreaterThan(50)

@@ -225,7 +225,8 @@ async function runJoin(dir: string, given: string, options: JoinCommandOptions):
       `It fetches the ledgers before ${joined.base + 1} in the background. Keep the nodes that have them until \`hp-p2p status\` no longer shows that.`
     )
   warnOfHistory(joined)
-  if (joined.isClosed) printNote('The network is closed, so this node admits only validators and their guests too.')
+  if (joined.isClosed)
+    printNote('The network is closed, so this node also takes only validators and the nodes that they admit.')
   const goal = isCandidate ? 'asks to become a validator' : 'follows as an observer'
   if (!options.start) return printLine(`Next: \`hp-p2p run ${shellWord(dir)}\`; it copies the state and ${goal}.`)
   printNote(`Ctrl-C stops the node, and \`hp-p2p run ${shellWord(dir)}\` starts it again.`)

@@ -104,7 +104,7 @@ async function runGuests(dir: string, options: JsonOption): Promise<void> {
   await requireContractDir(dir)
   const guests = await adminRequest(dir, '/v1/guests')
   if (options.json) return printValue(guests)
-  if (guests.length === 0) return printLine('no guests are known')
+  if (guests.length === 0) return printLine('no admitted nodes are known')
   const names = await loadNames(dir)
   printLine(
     formatTable<GuestRow>(guests, [
@@ -123,7 +123,7 @@ async function changeGuest(verb: 'admit' | 'expel', dir: string, peer: string, o
   await requireContractDir(dir)
   const answer = await adminPost(dir, `/v1/peers/${verb}`, { peer: await resolveName(dir, peer) })
   if (options.json) return printValue(answer)
-  printLine(`${answer.publicKey} is ${verb === 'admit' ? "this validator's guest" : 'shut out'}`)
+  printLine(`${answer.publicKey} is ${verb === 'admit' ? 'admitted by this validator' : 'shut out'}`)
 }
 
 /** Resolves a name, a key prefix or a peer id to a whole key. Only the last two need the running node. */
@@ -232,17 +232,19 @@ export function addPeersCommands(program: Command): void {
     .action(runUnban)
   peers
     .command('guests <dir>')
-    .description('List the nodes that may enter a closed network besides its validators, each with its host.')
+    .description(
+      'List the nodes that may enter a closed network besides its validators, each with the validator that admitted it.'
+    )
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p peers guests ./node1')
     .action(runGuests)
   for (const [verb, description, peer] of [
     [
       'admit',
-      "Let a node into a closed network as this validator's guest, which does not vote.",
+      'Let a node into a closed network. It does not vote.',
       'its whole public key, its peer id, or a name from `peers name`'
     ],
-    ['expel', 'Remove a guest of this validator from a closed network.', PEER]
+    ['expel', 'Remove a node that this validator has admitted from a closed network.', PEER]
   ] as const)
     peers
       .command(verb)

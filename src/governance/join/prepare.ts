@@ -80,7 +80,7 @@ const HELLO_POLL_MS = 20
 /** A peer that stops fails its requests a moment before its connection ends. */
 const LOSS_NOTICED_MS = 1000
 const ASSUMED_CLOSED =
-  'the other node did not say whether its network is closed, so this node admits only validators and their guests: if the network is open, set "restrict": false in hp.cfg'
+  'the other node did not say whether its network is closed, so this node takes only validators and the nodes that they admit: if the network is open, set "restrict": false in hp.cfg'
 
 export interface JoinOptions {
   /** The directory to be made. */

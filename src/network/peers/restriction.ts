@@ -16,7 +16,8 @@ type Rules = Pick<Context, 'options' | 'members'>
 export const RESTRICTED: HelloDecision = {
   accepted: false,
   code: 'restricted',
-  reason: 'this node takes only validators and their guests: a validator can admit you with `hp-p2p peers admit`'
+  reason:
+    'this node takes only validators and the nodes that they admit: a validator can admit you with `hp-p2p peers admit`'
 }
 
 /** The same for a former validator, which has no other way to learn of it. Older releases know only this code. */

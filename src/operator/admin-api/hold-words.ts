@@ -9,7 +9,7 @@ export function describeHolds(
   const place = shellWord(dir)
   const ofGuests = {
     subject: 'guests',
-    cause: `these guests are held, because they may have been expelled since its backup: ${listSome(guests)}`,
+    cause: `these admitted nodes are held, because they may have been expelled since its backup: ${listSome(guests)}`,
     remedy: `confirm each with \`hp-p2p peers admit ${place} KEY\`, or expel it; \`hp-p2p peers guests\` lists their keys`
   }
   const ofIntegrations = {

@@ -250,13 +250,11 @@ export const OPERATIONS = {
   '/v1/peers/unban': operation('Lets a banned peer connect again.', ONE_PEER, (source, request) =>
     source.unbanPeer(request.peer)
   ),
-  '/v1/peers/admit': operation(
-    "Lets a node into the closed network as this validator's guest.",
-    ONE_PEER,
-    (source, request) => source.admitGuest(request.peer)
+  '/v1/peers/admit': operation('Lets a node into the closed network.', ONE_PEER, (source, request) =>
+    source.admitGuest(request.peer)
   ),
   '/v1/peers/expel': operation(
-    'Removes a guest of this validator from the closed network.',
+    'Removes a node that this validator has admitted from the closed network.',
     ONE_PEER,
     (source, request) => source.expelGuest(request.peer)
   ),

@@ -105,7 +105,7 @@ export interface NodeStatus extends Omit<NodeId, 'multiaddrs'> {
   /** The name that the node announces, if it has one. */
   name?: string
   version: string
-  /** The node admits only validators and their guests. */
+  /** The node takes only validators and the nodes that they admit. */
   isClosed: boolean
   role: NodeRole
   /** Hash of the last closed ledger. */

@@ -118,7 +118,7 @@ export function describeObstacle(obstacle: Obstacle): string {
       return `runs, but ${refusal}${obstacle.isOverRecovery ? ' because of a recovery' : ''}`
     }
     case 'shut-out':
-      return 'runs, but admits only validators and their guests, and counts this node as neither'
+      return 'runs, but takes only validators and the nodes that they admit, and counts this node as neither'
     case 'frozen':
       return 'is connected, but has stopped answering'
     case 'too-old':

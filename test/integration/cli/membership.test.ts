@@ -147,11 +147,11 @@ describe('an approval by the command line', () => {
   })
 
   it('does not call a change forced that only has a note', async () => {
-    const dir = await startNode('a', answering({ notes: ['the removal shuts out its guest'] }))
+    const dir = await startNode('a', answering({ notes: ['the removal shuts out the admitted node'] }))
     const { code, err } = await callCli(['unl', 'remove', dir, OTHER])
     expect([code, err]).toEqual([
       0,
-      expect.stringMatching(/^note: the removal shuts out its guest\nBefore .* integrations/)
+      expect.stringMatching(/^note: the removal shuts out the admitted node\nBefore .* integrations/)
     ])
   })
 

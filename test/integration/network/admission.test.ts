@@ -35,7 +35,7 @@ describe('a node that restricts itself', { timeout: 60_000 }, () => {
     const told = nextEvent(stranger.network, 'peer:refused', ({ by }) => by === 'peer')
     await expect(stranger.network.connect(node.address)).rejects.toThrow(NetworkError)
     expect((await told).reason).toBe(
-      'this node takes only validators and their guests: a validator can admit you with `hp-p2p peers admit`'
+      'this node takes only validators and the nodes that they admit: a validator can admit you with `hp-p2p peers admit`'
     )
     expect(node.network.connected().sort()).toEqual([validator.publicKey, observer.publicKey].sort())
 
