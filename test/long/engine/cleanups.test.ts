@@ -2,7 +2,7 @@
 
 import fs from 'node:fs'
 import { join } from 'node:path'
-import { expect, it } from 'vitest'
+import { beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { createKeyPair } from '../../../src/base/crypto/index.ts'
 import { callCli } from '../../helpers/call-cli.ts'
 import { runCli } from '../../helpers/cli.ts'
@@ -122,36 +122,6 @@ it.each(['an observer', 'a backup', 'a new network'])(
   }
 )
 
-it("names a stopped node's lost hp.cfg, which a backup brings back without a loss of ledgers", async () => {
-  const { dir, cluster, node } = await startCounter()
-  await run('backup', node.dir, join(dir, 'backup'))
-  expect(await count(node)).toBe(4)
-  await node.stop()
-  for (const harm of [fs.truncateSync, fs.rmSync]) {
-    cleanUp(node, /hp\.cfg$/, harm)
-    await node.start()
-    await node.exited
-    expect(node.tail(1)).toMatch(/hp\.cfg .*a backup into a new folder and take its cfg/)
-    expect((await callCli(['status', node.dir])).stderr).toContain('take its cfg/hp.cfg')
-  }
-  await run('restore', join(dir, 'backup'), join(dir, 'restored'))
-  fs.copyFileSync(join(dir, 'restored/cfg/hp.cfg'), join(node.dir, 'cfg/hp.cfg'))
-  await cluster.startAll()
-  expect(await count(node)).toBe(5)
-})
-
-it('names a deleted table while a backup can still save it', async () => {
-  const { dir, cluster, node } = await startCounter()
-  await node.stop()
-  await cluster.startAll()
-  cleanUp(node, /ledgers\/\d+\.ldb$/, fs.rmSync)
-  await awaitCondition(node, 'file-lost', /table/)
-  await run('backup', node.dir, join(dir, 'backup'))
-  await restore(node, join(dir, 'backup'))
-  await cluster.startAll()
-  expect(await count(node)).toBe(4)
-})
-
 /** Lists the files below `dir` that hold this text. */
 const findHolders = (dir: string, text: string) =>
   fs.readdirSync(dir, { recursive: true, encoding: 'utf8' }).filter((name) => {
@@ -179,57 +149,6 @@ it('leaves its key off the disk beneath an unmounted volume', async () => {
   expect([...findHolders(dir, seckey), ...findHolders(node.dir, seckey)]).toEqual([])
 })
 
-it.each([
-  ['deleted', (cfg: string) => fs.rmSync(cfg, { recursive: true })],
-  ['emptied', (cfg: string) => fs.readdirSync(cfg).map((name) => fs.truncateSync(join(cfg, name)))],
-  ["another node's", (cfg: string, other: string) => fs.cpSync(join(other, 'cfg'), cfg, { recursive: true })]
-])('reports a cfg/ that is %s, and a backup brings the keys in use back', async (_, harm) => {
-  const { dir, project, cluster, node } = await startCounter()
-  const [cfg, other] = [join(node.dir, 'cfg'), join(dir, 'other')]
-  await run('new', other, '--binary', project)
-  for (const each of [node.dir, other]) await run('integration', 'add', each, 'erp')
-  const readKeys = () =>
-    ['hp.cfg', 'integrations.json'].map((name) => JSON.parse(fs.readFileSync(join(cfg, name), 'utf8')))
-  const before = readKeys()
-  harm(cfg, other)
-  const { conditions } = JSON.parse(await run('status', node.dir, '--json'))
-  expect(conditions.filter(({ code }: { code: string }) => code === 'key-missing')).toMatchObject([
-    { subject: 'cfg/hp.cfg', severity: 'problem' },
-    { subject: 'cfg/integrations.json', severity: 'problem' }
-  ])
-  expect((await callCli(['doctor', node.dir])).stdout).toContain('[key-missing]')
-  expect(await count(node)).toBe(4)
-
-  const { path } = JSON.parse(await run('backup', node.dir, join(dir, 'backups'), '--keep', '2', '--json'))
-  await run('restore', path, join(dir, 'spare'))
-  await run('integration', 'edit', join(dir, 'spare'), 'erp', '--confirm')
-  fs.cpSync(join(dir, 'spare/cfg'), cfg, { recursive: true })
-  expect(readKeys()).toEqual(before)
-  expect(await run('status', node.dir)).not.toContain('key-missing')
-  await node.stop()
-  await cluster.startAll()
-  expect(await count(node)).toBe(5)
-})
-
-it('is stopped only by force while it has the only copy of a key', async () => {
-  const { node } = await startCounter()
-  await run('integration', 'add', node.dir, 'erp')
-  for (const name of ['cfg/integrations.json', 'cfg/hp.cfg']) {
-    fs.truncateSync(join(node.dir, name))
-    const { code, stderr } = await callCli(['stop', node.dir])
-    expect([code, stderr]).toEqual([1, expect.stringContaining(`${name} is empty`)])
-  }
-  expect(await count(node)).toBe(4)
-  expect(await run('stop', node.dir, '--force')).toContain('has stopped')
-})
-
-it('is not stopped after an edit has dropped the key from hp.cfg', async () => {
-  const { node } = await startCounter()
-  const path = join(node.dir, 'cfg/hp.cfg')
-  fs.writeFileSync(path, fs.readFileSync(path, 'utf8').replace(/"seckey": "\w+"/, '"seckey": ,'))
-  expect(await callCli(['stop', node.dir])).toMatchObject({ code: 1, stderr: expect.stringContaining('only copy') })
-})
-
 it('does not give the only validator a new key, unless its directory is a copy', async () => {
   const { node } = await startCounter()
   await node.stop()
@@ -247,36 +166,149 @@ it('does not give the only validator a new key, unless its directory is a copy',
   expect(findHolders(node.dir, ofObserver)).toEqual([`cfg/old-key-${ofObserver.slice(64, 80)}`])
 })
 
-it("is stopped only by force with another node's hp.cfg, and then advises the old one first", async () => {
-  const { dir, project, cluster, node } = await startCounter()
-  await run('backup', node.dir, join(dir, 'backup'))
-  expect(await count(node)).toBe(4)
-  await run('new', join(dir, 'other'), '--binary', project)
-  const takeConfig = (from: string) => fs.copyFileSync(join(dir, from, 'cfg/hp.cfg'), join(node.dir, 'cfg/hp.cfg'))
-  takeConfig('other')
-  expect(await callCli(['stop', node.dir])).toMatchObject({ code: 1, stderr: expect.stringContaining('only copy') })
-  const stopped = await callCli(['stop', node.dir, '--force'])
-  expect(stopped).toMatchObject({ code: 0, stderr: expect.stringContaining('warning: cfg/hp.cfg no longer holds') })
-  for (const command of ['run', 'status', 'doctor']) {
-    const { stdout, stderr } = await runCli([command, node.dir])
-    const [beforeRekey] = (stdout + stderr).replace(/\s+/g, ' ').split('hp-p2p rekey')
-    expect(beforeRekey, command).toContain('put back the one with the old key, from a backup')
-  }
-  await run('restore', join(dir, 'backup'), join(dir, 'spare'))
-  takeConfig('spare')
-  await node.stop()
-  await cluster.startAll()
-  expect(await count(node)).toBe(5)
-})
+describe('a node that each test leaves in order', () => {
+  let cluster: Cluster
+  let node: NodeProcess
+  /** The directory of a node of another network. */
+  let other: string
+  let dir: string
+  let counted = 3
 
-it('makes no backup without its program, unless the operator asks for that', async () => {
-  const { dir, node } = await startCounter()
-  fs.rmSync(join(node.dir, 'bin/contract.mjs'))
-  const refused = await callCli(['backup', node.dir, join(dir, 'backup')])
-  expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining('bin/contract.mjs is missing') })
-  expect(fs.existsSync(join(dir, 'backup'))).toBe(false)
-  await awaitCondition(node, 'backup-failed')
-  await run('backup', node.dir, join(dir, 'backup'), '--allow-missing-program')
-  const restored = await callCli(['restore', join(dir, 'backup'), join(dir, 'spare')])
-  expect(restored).toMatchObject({ code: 0, stderr: expect.stringMatching(/note: .*program.* missing in the backup/) })
+  beforeAll(async () => {
+    const counter = await startCounter()
+    cluster = counter.cluster
+    node = counter.node
+    other = join(counter.dir, 'other')
+    await run('new', other, '--binary', counter.project)
+    for (const each of [node.dir, other]) await run('integration', 'add', each, 'erp')
+  })
+
+  beforeEach(async () => {
+    dir = await makeTempDir()
+  })
+
+  const expectToCount = async () => expect(await count(node)).toBe(++counted)
+
+  /** Returns a function that gives these files of the node their present content again. */
+  function remember(...names: string[]): () => void {
+    const files = names.map((name) => [join(node.dir, name), fs.readFileSync(join(node.dir, name))] as const)
+    return () => {
+      for (const [path, bytes] of files) fs.writeFileSync(path, bytes)
+    }
+  }
+
+  it("names a stopped node's lost hp.cfg, which a backup brings back without a loss of ledgers", async () => {
+    await run('backup', node.dir, join(dir, 'backup'))
+    await expectToCount()
+    await node.stop()
+    for (const harm of [fs.truncateSync, fs.rmSync]) {
+      cleanUp(node, /hp\.cfg$/, harm)
+      await node.start()
+      await node.exited
+      expect(node.tail(1)).toMatch(/hp\.cfg .*a backup into a new folder and take its cfg/)
+      expect((await callCli(['status', node.dir])).stderr).toContain('take its cfg/hp.cfg')
+    }
+    await run('restore', join(dir, 'backup'), join(dir, 'restored'))
+    fs.copyFileSync(join(dir, 'restored/cfg/hp.cfg'), join(node.dir, 'cfg/hp.cfg'))
+    await cluster.startAll()
+    await expectToCount()
+  })
+
+  it.each([
+    ['deleted', (cfg: string) => fs.rmSync(cfg, { recursive: true })],
+    ['emptied', (cfg: string) => fs.readdirSync(cfg).map((name) => fs.truncateSync(join(cfg, name)))],
+    ["another node's", (cfg: string, other: string) => fs.cpSync(join(other, 'cfg'), cfg, { recursive: true })]
+  ])('reports a cfg/ that is %s, and a backup brings the keys in use back', async (_, harm) => {
+    const cfg = join(node.dir, 'cfg')
+    const readKeys = () =>
+      ['hp.cfg', 'integrations.json'].map((name) => JSON.parse(fs.readFileSync(join(cfg, name), 'utf8')))
+    const before = readKeys()
+    harm(cfg, other)
+    const { conditions } = JSON.parse(await run('status', node.dir, '--json'))
+    expect(conditions.filter(({ code }: { code: string }) => code === 'key-missing')).toMatchObject([
+      { subject: 'cfg/hp.cfg', severity: 'problem' },
+      { subject: 'cfg/integrations.json', severity: 'problem' }
+    ])
+    expect((await callCli(['doctor', node.dir])).stdout).toContain('[key-missing]')
+    await expectToCount()
+
+    const { path } = JSON.parse(await run('backup', node.dir, join(dir, 'backups'), '--keep', '2', '--json'))
+    await run('restore', path, join(dir, 'spare'))
+    await run('integration', 'edit', join(dir, 'spare'), 'erp', '--confirm')
+    fs.cpSync(join(dir, 'spare/cfg'), cfg, { recursive: true })
+    expect(readKeys()).toEqual(before)
+    expect(await run('status', node.dir)).not.toContain('key-missing')
+    await node.stop()
+    await cluster.startAll()
+    await expectToCount()
+  })
+
+  it('is stopped only by force while it has the only copy of a key', async () => {
+    const putBack = remember('cfg/integrations.json', 'cfg/hp.cfg')
+    for (const name of ['cfg/integrations.json', 'cfg/hp.cfg']) {
+      fs.truncateSync(join(node.dir, name))
+      const { code, stderr } = await callCli(['stop', node.dir])
+      expect([code, stderr]).toEqual([1, expect.stringContaining(`${name} is empty`)])
+    }
+    await expectToCount()
+    expect(await run('stop', node.dir, '--force')).toContain('has stopped')
+    await node.exited
+    putBack()
+    await cluster.startAll()
+  })
+
+  it('is not stopped after an edit has dropped the key from hp.cfg', async () => {
+    const putBack = remember('cfg/hp.cfg')
+    const path = join(node.dir, 'cfg/hp.cfg')
+    fs.writeFileSync(path, fs.readFileSync(path, 'utf8').replace(/"seckey": "\w+"/, '"seckey": ,'))
+    expect(await callCli(['stop', node.dir])).toMatchObject({ code: 1, stderr: expect.stringContaining('only copy') })
+    putBack()
+  })
+
+  it("is stopped only by force with another node's hp.cfg, and then advises the old one first", async () => {
+    await run('backup', node.dir, join(dir, 'backup'))
+    await expectToCount()
+    const takeConfig = (from: string) => fs.copyFileSync(join(from, 'cfg/hp.cfg'), join(node.dir, 'cfg/hp.cfg'))
+    takeConfig(other)
+    expect(await callCli(['stop', node.dir])).toMatchObject({ code: 1, stderr: expect.stringContaining('only copy') })
+    const stopped = await callCli(['stop', node.dir, '--force'])
+    expect(stopped).toMatchObject({ code: 0, stderr: expect.stringContaining('warning: cfg/hp.cfg no longer holds') })
+    for (const command of ['run', 'status', 'doctor']) {
+      const { stdout, stderr } = await runCli([command, node.dir])
+      const [beforeRekey] = (stdout + stderr).replace(/\s+/g, ' ').split('hp-p2p rekey')
+      expect(beforeRekey, command).toContain('put back the one with the old key, from a backup')
+    }
+    await run('restore', join(dir, 'backup'), join(dir, 'spare'))
+    takeConfig(join(dir, 'spare'))
+    await node.stop()
+    await cluster.startAll()
+    await expectToCount()
+  })
+
+  it('names a deleted table while a backup can still save it', async () => {
+    await node.stop()
+    await cluster.startAll()
+    cleanUp(node, /ledgers\/\d+\.ldb$/, fs.rmSync)
+    await awaitCondition(node, 'file-lost', /table/)
+    await run('backup', node.dir, join(dir, 'backup'))
+    await restore(node, join(dir, 'backup'))
+    await cluster.startAll()
+    await expectToCount()
+  })
+
+  it('makes no backup without its program, unless the operator asks for that', async () => {
+    const putBack = remember('bin/contract.mjs')
+    fs.rmSync(join(node.dir, 'bin/contract.mjs'))
+    const refused = await callCli(['backup', node.dir, join(dir, 'backup')])
+    expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining('bin/contract.mjs is missing') })
+    expect(fs.existsSync(join(dir, 'backup'))).toBe(false)
+    await awaitCondition(node, 'backup-failed')
+    await run('backup', node.dir, join(dir, 'backup'), '--allow-missing-program')
+    const restored = await callCli(['restore', join(dir, 'backup'), join(dir, 'spare')])
+    expect(restored).toMatchObject({
+      code: 0,
+      stderr: expect.stringMatching(/note: .*program.* missing in the backup/)
+    })
+    putBack()
+  })
 })

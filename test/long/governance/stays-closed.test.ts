@@ -1,6 +1,6 @@
 /**
  * Takes every way in which a node of a closed network comes to exist. After each, a stranger tries every node that
- * runs. HP_P2P_MAIN names another build, to see that the table finds its holes.
+ * runs. HP_P2P_MAIN names another build, to see that these tests find its holes.
  */
 import { execFile } from 'node:child_process'
 import { cp, mkdir, rm, stat, symlink, writeFile } from 'node:fs/promises'
@@ -36,9 +36,8 @@ async function run(words: string[], env: object = {}): Promise<string> {
 }
 const hp = (...words: string[]) => run([MAIN, ...words])
 
-async function start(dir: string, keys: object = {}, main = MAIN): Promise<NodeProcess> {
+async function start(dir: string, keys: object = {}): Promise<NodeProcess> {
   const node = await onFreePorts(dir, { ...keys, upnp: 'off' })
-  node.main = main
   nodes.push(node)
   await node.start()
   await node.waitFor('its start', ({ networkId }) => networkId !== null, PATIENT.timeoutMs)
@@ -54,7 +53,7 @@ async function found(keys: object = {}, flags: string[] = []): Promise<NodeProce
 }
 
 async function invite(host: NodeProcess, ...flags: string[]): Promise<string> {
-  return JSON.parse(await run([host.main, 'invite', host.dir, ...flags, '--json'])).invitation
+  return JSON.parse(await hp('invite', host.dir, ...flags, '--json')).invitation
 }
 
 async function joinBy(
@@ -97,21 +96,21 @@ class Container {
     this.keys = keys
   }
 
-  async up(main = MAIN): Promise<NodeProcess> {
+  async up(): Promise<NodeProcess> {
     await this.#node?.stop()
     const [dir, helper] = [join(this.#root, 'data/node'), join(this.#root, 'hp-container')]
     await mkdir(join(this.#root, 'data'), { recursive: true })
     await rm(helper, { force: true })
-    await symlink(main, helper)
+    await symlink(MAIN, helper)
     await run([helper, 'prepare', '--dir', dir, '--key-file', join(this.#root, 'key'), '--shared', base, ...this.flags])
-    this.#node = await start(dir, this.keys, main)
+    this.#node = await start(dir, this.keys)
     return this.#node
   }
 
-  async loseData(main = MAIN): Promise<NodeProcess> {
+  async loseData(): Promise<NodeProcess> {
     await this.#node?.stop()
     await rm(join(this.#root, 'data'), { recursive: true })
-    return await this.up(main)
+    return await this.up()
   }
 }
 
@@ -145,15 +144,7 @@ async function listOpen(): Promise<string[]> {
   expect(running).not.toEqual([])
   const open: string[] = []
   for (const node of running) {
-    // Only its own release can connect to a node of 0.8.
-    await run([
-      node.main,
-      'join',
-      newPath(),
-      addressOf(node),
-      '--no-start',
-      ...(node.main === MAIN ? ['--wait', '0.1'] : [])
-    ]).then(
+    await hp('join', newPath(), addressOf(node), '--no-start', '--wait', '0.1').then(
       () => open.push(node.publicKey),
       ({ stderr }) => expect(stderr).toContain('is in a closed network')
     )
@@ -161,56 +152,69 @@ async function listOpen(): Promise<string[]> {
   return open
 }
 
-const WAYS: Record<string, () => Promise<unknown>> = {
-  founding: () => found(),
-  'invitations for a validator and an observer': async () => {
+async function expectClosedAfter(way: string): Promise<void> {
+  expect(await listOpen(), `open after ${way}`).toEqual([])
+}
+
+describe('a closed network refuses a stranger at every node', { timeout: 600_000 }, () => {
+  it('after its founding, and after each way to join it', async () => {
     const founder = await found()
-    for (const flags of [['--observer'], []]) await joinBy([await invite(founder, ...flags)])
-  },
-  'an address and an admitted key': async () => {
-    const founder = await found()
-    await joinBy([addressOf(founder)], await admitNewKey(founder))
-  },
-  'an invitation and an admitted key': async () => {
-    const founder = await found()
-    await joinBy([await invite(founder)], await admitNewKey(founder))
-  },
-  'a relay, with an invitation and with an admitted key': async () => {
+    await expectClosedAfter('the founding')
+    const ways: Record<string, () => Promise<NodeProcess>> = {
+      'an invitation for an observer': async () => joinBy([await invite(founder, '--observer')]),
+      'an address and an admitted key': async () => joinBy([addressOf(founder)], await admitNewKey(founder)),
+      "an invited container's emptied volume": async () => {
+        const container = await invitedContainer(founder)
+        await container.up()
+        await expectClosedAfter('an invited container')
+        return await container.loseData()
+      },
+      // It comes last, because the network stands still once this validator has gone.
+      'an invitation and an admitted key': async () => joinBy([await invite(founder)], await admitNewKey(founder))
+    }
+    for (const [name, way] of Object.entries(ways)) {
+      const newcomer = await way()
+      await expectClosedAfter(name)
+      await newcomer.kill()
+    }
+  })
+
+  it('after an invitation for a validator, and joins through a relay: invited, admitted, and by a knock', async () => {
     const { hidden, address } = await foundWithRelay()
     await joinBy([await invite(hidden, '--observer', '--address', address)])
     await joinBy([address], await admitNewKey(hidden))
-  },
-  'a knock at a relay': async () => {
-    const { hidden, address } = await foundWithRelay()
     const admit = async () => {
       const find = async () =>
         (await nodes[0]?.peers())?.find(({ waitingSinceMs }) => waitingSinceMs)?.publicKey ?? undefined
       await hp('peers', 'admit', hidden.dir, await waitUntil('the knock', find, PATIENT))
     }
     await Promise.all([joinBy([address]), admit()])
-  },
-  'containers that found together': async () => Promise.all((await foundingContainers()).map((each) => each.up())),
-  "the founding container's emptied volume": async () => {
+    await expectClosedAfter('the joins')
+  })
+
+  it('after containers have founded it together, and the first has lost its volume', async () => {
     const [first, second] = await foundingContainers()
     await Promise.all([first.up(), second.up()])
+    await expectClosedAfter('the founding')
     await first.loseData()
-  },
-  'an invited container': async () => (await invitedContainer(await found())).up(),
-  "an invited container's emptied volume": async () => {
-    const container = await invitedContainer(await found())
-    await container.up()
-    await container.loseData()
-  },
-  'a restore': async () => restore(await found()),
-  'a restore without keys': async () => restore(await found(), '--no-keys'),
-  'a copy with a new key': async () => {
+    await expectClosedAfter('the emptied volume')
+  })
+
+  it('after a copy with a new key, a restore, and a restore without keys', async () => {
     const [founder, copy] = [await found(), newPath()]
     await founder.stop()
     await cp(founder.dir, copy, { recursive: true })
     await hp('rekey', copy, '--force')
-    await Promise.all([start(founder.dir), start(copy)])
-  },
-  'a recovery, and a join after it': async () => {
+    const [original, rekeyed] = await Promise.all([start(founder.dir), start(copy)])
+    await expectClosedAfter('the copy')
+    await rekeyed.kill()
+    const restored = await restore(original)
+    await expectClosedAfter('the restore')
+    await restore(restored, '--no-keys')
+    await expectClosedAfter('the restore without keys')
+  })
+
+  it('after a recovery, and a join after it', async () => {
     const founder = await found()
     await founder.stop()
     const { publicKey } = JSON.parse(await hp('rekey', founder.dir, '--force', '--json'))
@@ -229,13 +233,7 @@ const WAYS: Record<string, () => Promise<unknown>> = {
     const { recovery } = JSON.parse(plan)
     await hp(...words, '--accept', recovery)
     await joinBy([await invite(await start(founder.dir), '--observer'), '--recovery', recovery])
-  }
-}
-
-describe('a closed network', { timeout: 600_000 }, () => {
-  it.each(Object.entries(WAYS))('refuses a stranger at every node after %s', async (_, way) => {
-    await way()
-    expect(await listOpen()).toEqual([])
+    await expectClosedAfter('the recovery')
   })
 })
 

@@ -28,12 +28,13 @@ it('carries no older change out after a large file that was committed while a pe
     box.write('small', 'second')
     const { root } = await store.scan()
     const served = path.join(store.snapshotDir, 'served')
-    onCopy = async () => {
+    onCopy = vi.fn(async () => {
       fs.writeFileSync(served, 'FIRST')
       expect(await readBlock(store, 'served', 0)).toBeUndefined()
       fs.writeFileSync(served, 'first')
-    }
+    })
     await store.commit(root)
+    expect(onCopy).toHaveResolved()
 
     // The power fails before the small file of the snapshot is on the disk.
     const meta = path.join(box.dir, 'crashed')
