@@ -9,6 +9,7 @@ import { promisify } from 'node:util'
 import Table from 'cli-table3'
 import { formatBytes } from '../../dist/base/util/format.js'
 import { PACKAGE_DIR } from '../../dist/base/util/package.js'
+import { parseConfigText, readConfigText, writeConfig } from '../../dist/config/index.js'
 import { parseOptions, readCount } from '../options.ts'
 import { startCpuClock } from './processes.ts'
 import { createDevnet } from './rival/hp.ts'
@@ -85,7 +86,12 @@ async function play(dir: string, size: number, build: (typeof builds)[number]): 
   const url = network.urlOf(0)
   const client = (args: string[], input?: string) => runCli(['client', url, '--timeout', '120', ...args], input)
   try {
-    for (let node = 0; node < size; node++) network.start(node)
+    for (let node = 0; node < size; node++) {
+      // Unlike a devnet, a project's real network takes only signed inputs.
+      const config = parseConfigText((await readConfigText(network.dirOf(node))).text)
+      await writeConfig(network.dirOf(node), { ...config, unsignedinputs: 'off' })
+      network.start(node)
+    }
     for (const endMs = performance.now() + START_MS; ; await delay(250, undefined, { signal })) {
       if (await client(['--request', 'open 0 1']).catch(() => false)) break
       if (performance.now() > endMs) throw new Error('the network has not started')
