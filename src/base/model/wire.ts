@@ -92,6 +92,8 @@ export const WIRE = {
   oldestPeer: 10,
   /** An adapted server gets a hash of a UUID in `Idempotency-Key`. It must get the same key through every node. */
   hashedKeys: 11,
+  /** Validators sign that a subscription's topic is not public. They must all sign the same bytes. */
+  unlistedTopics: 11,
   ...RULES_OF_HISTORY
 } as const
 

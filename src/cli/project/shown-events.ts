@@ -18,7 +18,10 @@ export class ShownEvents {
 
   static async open(client: HotPocketClient, show: (answer: Answer) => void): Promise<ShownEvents> {
     const note = (text: string): void => show({ kind: 'notice', text, bytes: 0 })
-    const events = await client.subscribe('*', { onGap: ({ reason }) => note(`events are lost: ${reason}`) })
+    const events = await client.subscribe('*', {
+      awaitsTopics: true,
+      onGap: ({ reason }) => note(`events are lost: ${reason}`)
+    })
     const shown = new ShownEvents(events)
     const showAll = async (): Promise<void> => {
       for await (const event of events)

@@ -39,6 +39,7 @@ export type StreamMessage =
   | { type: 'progress'; isLive: boolean; cursor: string }
   | { type: 'behind'; reason: string; cursor?: undefined }
   | { type: 'withheld'; seq: number; cursor?: undefined }
+  | { type: 'unlisted'; reason: string; isAddressable: boolean; cursor?: undefined }
 
 /** A state is the largest message. */
 const BOUNDS: JsonBounds = { structure: 16 * 1024 * 1024, depth: 1000 }
@@ -50,7 +51,8 @@ const MEMBERS = new Map<unknown, Record<string, string>>([
   ['state', { cursor: 'string' }],
   ['progress', { isLive: 'boolean', cursor: 'string' }],
   ['behind', { reason: 'string' }],
-  ['withheld', { seq: 'number' }]
+  ['withheld', { seq: 'number' }],
+  ['unlisted', { reason: 'string', isAddressable: 'boolean' }]
 ])
 
 /** Leaves out messages of unknown types. Returns null if any is malformed. */

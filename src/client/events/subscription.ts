@@ -37,6 +37,8 @@ export interface SubscribeOptions<State = unknown> {
   acceptsStale?: boolean
   /** @internal For a throwaway key, to which no event is addressed. */
   isAnonymous?: boolean
+  /** @internal Goes on although the program has no topic for this user, since a deploy may add one. */
+  awaitsTopics?: boolean
   /** @internal */
   excusesTransfers?: CallOptions['excusesTransfers']
   /** Closes the subscription. */
@@ -73,6 +75,7 @@ export class Subscription<Value = unknown> implements AsyncIterable<ContractEven
       read: read === undefined ? null : encodeMessage(read),
       acceptsStale: options.acceptsStale ?? options.onBehind !== undefined,
       isAnonymous: options.isAnonymous === true,
+      ...(options.awaitsTopics && { withheld: true }),
       take: (messages, bytes) => this.#take(messages, bytes),
       fail: (error) => this.#end(error)
     })

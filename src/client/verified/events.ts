@@ -25,11 +25,12 @@ export interface VerifiedFeed {
   read: Uint8Array | null
   /** Asks for the message `withheld`. */
   withheld?: true
+  isAnonymous?: boolean
   seen: Seen
   cursor(): string | null
   /** @param age counts from the question, because the node may have held the answer back */
   take(messages: StreamMessage[], bytes: number, age: Age): void
-  /** The validators have signed an answer to `read` that is no state, such as the contract's refusal. */
+  /** The validators have signed an answer to `read` that is no state, or that a topic can have no events. */
   fail(error: HotPocketClientError): void
   /** The node has proven nothing. */
   retry(reason: string): void
@@ -111,6 +112,14 @@ async function readEvents(confirmer: Confirmer, feed: VerifiedFeed, signal: Abor
   signal.throwIfAborted()
   const messages = decodeMessages(bytes)
   if (messages === null) throw new Error('the validators have signed a malformed event')
+  const unlisted = messages.find((message) => message.type === 'unlisted')
+  if (unlisted !== undefined) messages.splice(messages.indexOf(unlisted), 1)
+  if (unlisted !== undefined && !feed.withheld && (feed.isAnonymous || !unlisted.isAddressable)) {
+    const events = messages.filter(({ type }) => type === 'event')
+    if (events.length > 0) feed.take(events, bytes.length, age)
+    feed.fail(new HotPocketClientError('refused', unlisted.reason))
+    return false
+  }
   const last = messages.at(-1)
   const isComplete = last?.type === 'progress' && last.isLive
   // A cursor must not pass a gap before the state that makes up for it.

@@ -9,10 +9,11 @@
 import { type Cursor, formatCursor } from '../../base/codec/events/cursor.ts'
 import type { ConfirmQuery } from '../../base/codec/pb/confirm.ts'
 import { JSON_LINES } from '../events/by-web-socket.ts'
-import { choose, type PublicTopics } from '../events/choice.ts'
+import { type Choice, choose, type PublicTopics } from '../events/choice.ts'
 import { type Chunks, encodeStatus } from '../events/chunks.ts'
 import type { EventLog, Reader } from '../events/event-log.ts'
 import type { GapCode } from '../events/types.ts'
+import { describeUnlisted } from '../events/withheld.ts'
 import { CONFIRM_LIMITS } from './limits.ts'
 import type { EventsQuestion } from './question.ts'
 
@@ -39,8 +40,17 @@ export class EventRanges {
   private readonly chunks: Chunks
   private readonly findPublicTopics: () => PublicTopics | null
   private readonly nowMs: () => number
+  private readonly signsUnlisted: () => boolean
 
-  constructor(log: EventLog, chunks: Chunks, findPublicTopics: () => PublicTopics | null, nowMs: () => number) {
+  /** @param signsUnlisted false while validators of an older release would sign other bytes */
+  constructor(
+    log: EventLog,
+    chunks: Chunks,
+    findPublicTopics: () => PublicTopics | null,
+    nowMs: () => number,
+    signsUnlisted: () => boolean
+  ) {
+    this.signsUnlisted = signsUnlisted
     this.log = log
     this.chunks = chunks
     this.findPublicTopics = findPublicTopics
@@ -67,7 +77,8 @@ export class EventRanges {
     // Only now is the end fixed, so the list is not older than any program whose events are in the range.
     const published = this.findPublicTopics()
     if (published === null) return null
-    const { lines, last, loss } = await this.#collect(question, published, { first, end }, asker)
+    const choice = choose({ ...question, format: JSON_LINES }, published)
+    const { lines, last, loss } = await this.#collect(question, choice, { first, end }, asker)
     if (loss !== undefined && lines.length === 0) {
       if (loss === 'awaited') return null
       const lostTo = Math.min(gapEnd > last ? gapEnd : end, loss === 'pruned' ? log.first - 1 : last + 1)
@@ -75,6 +86,10 @@ export class EventRanges {
       return gapOf(loss, String(Math.min(lostTo, end)))
     }
     const reached = await this.cursorAt(last, asker)
+    if (choice.unlisted !== undefined && last === end && this.signsUnlisted()) {
+      const reason = describeUnlisted(choice.unlisted, published)
+      lines.push(encodeStatus({ type: 'unlisted', reason, isAddressable: !published.addressesNobody }, JSON_LINES))
+    }
     lines.push(encodeStatus({ type: 'progress', isLive: last === end, cursor: reached }, JSON_LINES))
     return { cursor: reached, bytes: Buffer.concat(lines) }
   }
@@ -104,14 +119,13 @@ export class EventRanges {
 
   /** Gathers the events of whole ledgers, until `end`, a limit, or a lost ledger. */
   async #collect(
-    { patterns, user, cursor }: EventsQuestion,
-    published: PublicTopics,
+    { cursor }: EventsQuestion,
+    choice: Choice,
     { first, end }: { first: number; end: number },
     asker: Asker
   ) {
     const { log, chunks } = this
     const { range } = CONFIRM_LIMITS
-    const choice = choose({ patterns, user, format: JSON_LINES }, published)
     const reader = { ...asker, masks: choice.masks }
     const stop = Math.min(end, first + range.ledgers - 1)
     const lines: Buffer[] = []

@@ -15,6 +15,8 @@ export interface PublicTopics {
   /** Differs between any two lists of one node. */
   readonly id: string
   readonly patterns: readonly string[]
+  /** True if the program cannot address events, so that a key gets no more than these topics. */
+  readonly addressesNobody?: boolean
 }
 
 /** What an open network publishes, and what an integration gets in any network. */
@@ -34,6 +36,8 @@ export interface Choice extends Wish {
   masks: readonly number[]
   /** True if every topic of the subscriber is public. */
   isWhole: boolean
+  /** A pattern of the subscriber that no public topic matches. */
+  unlisted: string | undefined
   /** The cache key, which is equal for equal patterns, formats and public topics. */
   key: string
 }
@@ -51,5 +55,6 @@ export function choose({ patterns, format, user }: Wish, published: PublicTopics
   const masks = masksOf(listed.includes('*') ? patterns : listed.map((each) => (suffixOf(each) === null ? each : '*')))
   if (user !== undefined) masks.push(PRIVATE_MASK)
   const isWhole = patterns.every((own) => isListed(listed, own))
-  return { patterns, format, user, listed, masks, isWhole, key: `${format.name} ${published.id} ${patterns}` }
+  const unlisted = patterns.find((own) => !listed.some((each) => overlap(each, own)))
+  return { patterns, format, user, listed, masks, isWhole, unlisted, key: `${format.name} ${published.id} ${patterns}` }
 }

@@ -22,6 +22,7 @@ import { ALL_TOPICS, type Choice, choose, type PublicTopics } from './choice.ts'
 import { CHUNK_BYTES, type Chunks, encodeStatus } from './chunks.ts'
 import type { EventLog, Reader } from './event-log.ts'
 import type { GapCode, Head, ReadState, Refusal, Status, Subscriber } from './types.ts'
+import { describeUnlisted } from './withheld.ts'
 
 /** One step skips at most `passed` ledgers by their Bloom filters, and reads the events of at most `opened`. */
 const STEP = { passed: 4096, opened: 32 }
@@ -34,13 +35,6 @@ const AHEAD_MS = 1000
 
 const FORKED =
   'the cursor does not fit the ledgers here: it is from another network, or a recovery or a restore has undone its ledger'
-
-const NOT_PUBLIC: Refusal = {
-  code: 'not_public',
-  reason:
-    'the network is closed, and its contract.json lists none of these topics in "publicevents": subscribe with a key (`--key`, or a signature over HTTP) to get the events that are addressed to your key, or send an integration\'s token',
-  isFinal: true
-}
 
 /** What a subscription needs from `EventHub`. */
 export interface SubscriptionHost {
@@ -132,9 +126,13 @@ export class ServedSubscription {
     const choice = this.#choose()
     // Without a first answer, a refusal can still become the status of an HTTP response.
     if (choice === null && !this.#hasBegun && !this.#isBehindDue) return
-    if (choice?.masks.length === 0) return void this.#hub.end(this, NOT_PUBLIC)
+    const refusal = this.#findRefusal()
+    if (refusal !== null && choice?.masks.length === 0) return void this.#hub.end(this, refusal)
     this.#hasBegun = true
     const isLive = choice !== null && !this.#isWaiting && this.#advance(choice)
+    // The stored events come first, since an earlier program may have addressed some.
+    if (refusal !== null && isLive && this.#outBytes === 0 && this.#gap === null)
+      return void this.#hub.end(this, refusal)
     const isCurrent = isLive && this.#hub.lag === null
     if (this.#isBehindDue) this.#reportBehind()
     if (isLive || this.#isProgressDue) this.#reportGap()
@@ -144,8 +142,19 @@ export class ServedSubscription {
       this.#wasLive = isCurrent
     }
     if (this.subscriber.hearsOfWithheld && this.#outBytes > 0) this.#reportWithheld(choice)
-    this.#isAsleep = isLive
+    this.#isAsleep = isLive && refusal === null
     this.#send()
+  }
+
+  /** Refuses a topic on which the program can send this subscriber nothing. */
+  #findRefusal(): Refusal | null {
+    if (this.#chosen === null) return null
+    const { published, choice } = this.#chosen
+    const { user, hearsOfWithheld } = this.subscriber
+    // A live list names topics that its contract need not use, and checks its rows itself.
+    const mayWait = user !== undefined && (hearsOfWithheld || !published.addressesNobody)
+    if (choice.unlisted === undefined || mayWait) return null
+    return { code: 'not_public', reason: describeUnlisted(choice.unlisted, published), isFinal: true }
   }
 
   #choose(): Choice | null {

@@ -45,6 +45,7 @@ export type Status =
   | { type: 'gap'; code: GapCode; reason: string; cursor?: string }
   | { type: 'behind'; reason: string }
   | { type: 'withheld'; seq: number }
+  | { type: 'unlisted'; reason: string; isAddressable: boolean }
   | ({ type: 'refused' } & Refusal)
 
 export interface Refusal {

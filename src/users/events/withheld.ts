@@ -1,6 +1,8 @@
 /**
- * Tells the operator, and through `dev` the developer, of events that a subscriber has asked for and may not get. The
- * subscriber must not learn their topics, unless it is the developer too.
+ * Reports that a subscriber has asked for events that it may not get.
+ *
+ * Invariant: what a stranger is told follows from the program alone, and never from an event, or it could test guesses at
+ * topics. Only the operator's log, and the developer in `dev`, learn which events were missed.
  */
 import type { Logger } from 'pino'
 import { covers, isListed } from '../../base/codec/events/topics.ts'
@@ -13,6 +15,12 @@ const TOPICS_LOGGED = 8
 
 export const describeWithheld = (topic: string): string =>
   `only integrations get the events on ${topic}, because the network is closed. To reach some users, use emitTo. To let anybody read them, add the topic to "publicevents" in contract.json`
+
+/** Why a subscriber can get nothing on a pattern that is not public: it has no key, or the program addresses nobody. */
+export function describeUnlisted(pattern: string, { addressesNobody }: PublicTopics): string {
+  if (addressesNobody) return describeWithheld(pattern)
+  return `the network is closed, and its contract.json does not list ${pattern} in "publicevents": subscribe with a key (\`--key\`, or a signature over HTTP) to get the events that are addressed to your key, or send an integration's token`
+}
 
 /**
  * True if a subscriber seems to wait in vain for this withheld topic of the ledger. `*` asks only for what there is, and

@@ -16,6 +16,7 @@ import {
   toConfirmRefusal
 } from '../../../base/model/confirmation.ts'
 import type { Hash, PublicKey } from '../../../base/model/index.ts'
+import { WIRE, wireOf } from '../../../base/model/wire.ts'
 import { Counts } from '../../../base/util/collections/index.ts'
 import { restAfter } from '../../../base/util/pause.ts'
 import type { AgreedChain } from '../../../engine/api/engine.ts'
@@ -60,13 +61,14 @@ export class AnswerSigner {
   readonly #bytes = new Counts<string>()
 
   constructor(options: AnswerSignerOptions) {
-    const { events, clock, engine } = options
+    const { events, clock, engine, chain } = options
     this.#options = options
     this.#ranges = new EventRanges(
       events.hub.log,
       events.hub.chunks,
       () => events.hub.publicTopics,
-      () => clock.now()
+      () => clock.now(),
+      () => wireOf(chain.agreed) >= WIRE.unlistedTopics
     )
     this.#line = new JobLine((tookMs) => sleep(restAfter(tookMs, { factor: engine.status.isBusy ? 3 : 1 })))
   }

@@ -4,6 +4,7 @@ import { type Logger, pino } from 'pino'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import type { ConsensusConfig } from '../../../../src/base/model/index.ts'
 import { parseContractJson } from '../../../../src/cli/project/contract-json.ts'
+import { mayAddressEvents } from '../../../../src/governance/programs/public-events.ts'
 import type { PublicTopics } from '../../../../src/users/events/choice.ts'
 import { ListedTopics } from '../../../../src/users/events/service/listed-topics.ts'
 import { makeTempDir } from '../../../helpers/cluster.ts'
@@ -69,6 +70,24 @@ describe('in a closed network', () => {
     expect(listeners[0]?.heard).toEqual([])
   })
 
+  it('a topic that can have no event is refused beside others, after the stored events', async () => {
+    const topics = { ...listOf('prices/*'), addressesNobody: true }
+    const { subscribe } = startClosed(topics, new MemoryArchive(['', `prices/gold 1\n~${ADA} invoices/8 2\n`]))
+    const listeners = [
+      subscribe(['invoices/*', 'prices/*'], '0'),
+      subscribe(['invoices/*'], '0', { user: ADA }),
+      subscribe(['prices/*'], '0', { user: ADA }),
+      subscribe(['invoices/*'], '0', { user: ADA, hearsOfWithheld: true })
+    ]
+    await pass()
+    expect(listeners.map(({ values, refusal }) => [values, refusal?.code])).toEqual([
+      [[1], 'not_public'],
+      [[2], 'not_public'],
+      [[1], undefined],
+      [[2], undefined]
+    ])
+  })
+
   it("a stranger waits for a new program's list, and then gets what that lists", async () => {
     const { subscribe, close, list } = startClosed(listOf('old', 'both'))
     const [stranger, integration] = [subscribe(['*']), subscribe(['*'], undefined, { isIntegration: true })]
@@ -126,6 +145,19 @@ it("the public topics are those of the agreed program, and unknown until that pr
   chain.agreed = { program: 'next' } as ConsensusConfig
   expect(topics.current).toBeNull()
   await expect.poll(() => topics.current?.patterns, { timeout: 30_000 }).toEqual([])
+})
+
+it.for([
+  [false, { 'hp-contract.mjs': 'emitTo', 'hp-contract.d.mts': 'emitTo', 'contract.mjs': 'ledger.emit("a")' }],
+  [false, { 'hp_contract.py': 'emit_to', 'contract.py': 'ledger.emit("a")' }],
+  [true, { 'hp-contract.mjs': '', 'orders.mjs': 'const { emitTo: tell } = ledger' }],
+  [true, { 'hp-contract.mjs': '', 'contract.mjs': 'import { announce } from "./hp-contract.mjs"' }],
+  [true, { 'hp_contract.py': '', 'contract.py': 'ledger.emit_to(user, "a")' }],
+  [true, { 'contract.sh': 'echo "~$user a 1"' }]
+] as const)('a program may address events: %s for %j', async ([expected, files]) => {
+  const bin = await makeTempDir()
+  for (const [name, text] of Object.entries(files)) await writeFile(join(bin, name), text)
+  expect(await mayAddressEvents(bin)).toBe(expected)
 })
 
 it.for(['prices/*', ['a b'], ['*a*'], [''], [7], Array(257).fill('a')])(
