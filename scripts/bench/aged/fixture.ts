@@ -31,15 +31,21 @@ export function configure(node: string, values: Record<string, unknown>): void {
   fs.writeFileSync(path, JSON.stringify({ ...JSON.parse(fs.readFileSync(path, 'utf8')), ...values }))
 }
 
-/** Returns the folder in `cache`, which appears whole or not at all. Run only copies of it. */
-export async function obtainFixture(cache: string, size: Size): Promise<string> {
-  const dir = join(cache, `${size.ledgers}-${size.attachments}x${size.attachmentBytes}-from-${size.first}-v${EDITION}`)
+/**
+ * Returns the folder in `cache`, which appears whole or not at all. Run only copies of it.
+ *
+ * @param main the build that founds the network. An older one cannot run a newer one's wire version.
+ */
+export async function obtainFixture(cache: string, size: Size, main = MAIN): Promise<string> {
+  const founder = hash('sha256', main).slice(0, 8)
+  const content = `${size.ledgers}-${size.attachments}x${size.attachmentBytes}-from-${size.first}`
+  const dir = join(cache, `${content}-by-${founder}-v${EDITION}`)
   if (fs.existsSync(dir)) return dir
   console.error(`making ${dir}`)
   fs.mkdirSync(cache, { recursive: true })
   const draft = fs.mkdtempSync(join(cache, 'making-'))
   try {
-    await makeFixture(draft, size)
+    await makeFixture(draft, size, main)
     if (!fs.existsSync(dir)) fs.renameSync(draft, dir)
   } finally {
     fs.rmSync(draft, { recursive: true, force: true })
@@ -47,8 +53,8 @@ export async function obtainFixture(cache: string, size: Size): Promise<string> 
   return dir
 }
 
-export async function makeFixture(dir: string, size: Size): Promise<void> {
-  const run = (...args: string[]) => promisify(execFile)(process.execPath, [MAIN, ...args], { cwd: dir })
+export async function makeFixture(dir: string, size: Size, main = MAIN): Promise<void> {
+  const run = (...args: string[]) => promisify(execFile)(process.execPath, [main, ...args], { cwd: dir })
   await run('init', 'app', '--template', 'node')
   fs.copyFileSync(new URL('contract.mjs', import.meta.url), join(dir, 'app/bin/contract.mjs'))
   await run('new', 'node', '--binary', 'app', '--open')

@@ -55,6 +55,7 @@ if (values.before !== undefined) {
   if (!existsSync(main)) refuse(`--before ${values.before} is not a built copy: ${main} is missing`)
   columns.splice(1, 0, { build: 'before', main, size: sizes[0] as Size })
 }
+const founder = columns.find(({ build }) => build === 'before')?.main
 
 const print = (...cells: (string | number)[]): void =>
   console.log(`| ${cells.map((cell) => (typeof cell === 'number' ? Number(cell.toPrecision(3)) : cell)).join(' | ')} |`)
@@ -70,7 +71,7 @@ print(...HEAD.map(() => '---'))
 const reference = new Map<RowName, Outcome>()
 for (const [index, { build, main, size }] of columns.entries()) {
   const dir = join(work, String(index))
-  execFileSync('cp', ['-aH', await obtainFixture(resolve(values.cache), size), dir])
+  execFileSync('cp', ['-aH', await obtainFixture(resolve(values.cache), size, founder), dir])
   const scene = new Scene(dir, main)
   // The first start reads all files again, because the copy has changed their inodes.
   await scene.start()

@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { Signer, verifySignature } from '../../../dist/base/crypto/index.js'
 import { HotPocketClient } from '../../../dist/client/node.js'
+import { adminRequest } from '../../../dist/operator/admin-api/index.js'
 import { HOST } from '../../../test/helpers/ports.ts'
 import { waitUntil } from '../../../test/helpers/wait.ts'
 import { latencyOf } from '../measures.ts'
@@ -19,6 +20,8 @@ import { PATIENCE_MS, type Row, type Scene, whenSynced } from './scene.ts'
 const BACKUP = 'backup.hpb'
 const UPLOADS = { count: 200, bytes: 300_000, users: 10, readers: 8 }
 const SIGNATURES_TIMED = 5000
+/** Each closes two ledgers, so the newest lies halfway between two checkpoints, as on average. */
+const REQUESTS_BEFORE_REPLAY = 250
 
 export type Outcome = Cost & { note: string }
 
@@ -103,6 +106,25 @@ function deploy(scene: Scene, option: string): Promise<string> {
   return scene.hp('deploy', 'node', 'app', option)
 }
 
+/** The generated ledgers cannot be replayed, so real ones follow them. */
+async function addRealLedgers(scene: Scene): Promise<void> {
+  await scene.start()
+  for (let count = 0; count < REQUESTS_BEFORE_REPLAY; count++) await scene.request()
+  await waitUntil('the last result', async () => (await findLastRequest(scene)) !== undefined)
+}
+
+/** Returns the number of the newest ledger with a request, if a later one has recorded its result. */
+async function findLastRequest(scene: Scene): Promise<number | undefined> {
+  const ledgers = await adminRequest(join(scene.dir, 'node'), '/v1/ledgers?count=20')
+  const [tip, ...older] = ledgers.toSorted((a, b) => b.seq - a.seq)
+  return tip?.inputs === 0 ? older.find(({ inputs }) => inputs > 0)?.seq : undefined
+}
+
+async function replayNewest(scene: Scene): Promise<undefined> {
+  const report = JSON.parse(await scene.hp('replay', 'node', '--seq', `${await findLastRequest(scene)}`, '--json'))
+  assert.deepEqual(report.counts, { same: 1 })
+}
+
 async function measureDisk(scene: Scene): Promise<string> {
   const readAndCount = async (): Promise<number> => {
     await scene.request()
@@ -165,6 +187,7 @@ export const ROWS = {
   verify,
   join: { prepare: (scene) => scene.leaveGeneratedState(), run: joinFully, signatures: votes, leaves: 'joined' },
   ...INVITED_ROWS,
+  replay: { prepare: addRealLedgers, run: replayNewest },
   'dry-run': { run: (scene) => besideRequests(scene, deploy(scene, '--dry-run')) },
   request: { run: (scene, seconds = 600) => besideRequests(scene, delay(1000 * seconds)) },
   deploy: { run: async (scene) => void (await deploy(scene, '--wait')) },
