@@ -29,8 +29,10 @@ export async function runCommand(cwd: string, ...args: string[]): Promise<string
   return (await promisify(execFile)(process.execPath, [CLI, ...args], { cwd })).stdout
 }
 
-async function replay(dir: string, name: string): Promise<ReplayReport> {
-  const report = await runCommand(dir, 'replay', name, '--json').catch((error) => error.stdout || Promise.reject(error))
+async function replay(dir: string, ...words: string[]): Promise<ReplayReport> {
+  const report = await runCommand(dir, 'replay', ...words, '--json').catch(
+    (error) => error.stdout || Promise.reject(error)
+  )
   return JSON.parse(report)
 }
 
@@ -68,7 +70,7 @@ async function forge(dir: string, wallet: Wallet, validatorDirs: string[]): Prom
     }
     throw new Error('no ledger has recorded the signature of a payment')
   })
-  await runCommand(dir, 'ledger', 'export', 'auditor', 'before.hpl', '--to', `${seq}`)
+  await runCommand(dir, 'ledger', 'export', 'auditor', 'before.hpl', '--to', `${seq - 1}`)
   await runCommand(dir, 'restore', BACKUP, 'forged')
   await runCommand(dir, 'ledger', 'import', 'forged', 'before.hpl')
   const header = { ...next.header, result: { ...next.header.result, outputsRoot: outputsRootOf(outputs) } }
@@ -88,10 +90,10 @@ async function forge(dir: string, wallet: Wallet, validatorDirs: string[]): Prom
 
 /** @param validatorDirs only the forgery uses these */
 export async function audit(dir: string, wallet: Wallet, validatorDirs: string[]) {
-  await runCommand(dir, 'restore', BACKUP, 'auditor')
+  const { fullNetworkId } = JSON.parse(await runCommand(dir, 'restore', BACKUP, 'auditor', '--json'))
   await runCommand(dir, 'ledger', 'import', 'auditor', EXPORT)
   const startMs = performance.now()
-  const { ok, from, to, counts, findings } = await replay(dir, 'auditor')
+  const { ok, from, to, counts, findings } = await replay(dir, BACKUP, EXPORT, '--network', fullNetworkId)
   const seconds = Math.round((performance.now() - startMs) / 1000)
   const seq = await forge(dir, wallet, validatorDirs)
   const [finding] = (await replay(dir, 'forged')).findings

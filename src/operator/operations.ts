@@ -26,6 +26,7 @@ import { ArchiveError, backUp, exportLedgers as exportChain } from './backup/ind
 import { listAbsentFiles } from './backup/needed-programs.ts'
 import { describeBelongings } from './belongings.ts'
 import { describeProgram, viewDeployments } from './deploys.ts'
+import { attachPrograms } from './export-programs.ts'
 import { forgetVotes } from './forget-votes.ts'
 import { admitGuest, expelGuest, viewGuests } from './guests.ts'
 import { judgeLastCopies } from './last-copy.ts'
@@ -164,13 +165,14 @@ async function backup(
 
 async function exportLedgers(
   node: NodeView,
-  { from, to }: Omit<ExportRequest, 'path'>,
+  { from, to, replayable }: Omit<ExportRequest, 'path'>,
   target: ArchiveTarget,
   asking: AbortSignal
 ): Promise<ExportView> {
-  const { ledgers } = node
+  const { ledgers, config } = node
+  const attach = replayable ? attachPrograms(config.dir, config) : undefined
   return await writeFile(node, target, asking, async (signal) => {
-    const result = await exportChain(ledgers, target, { from, to, signal, nodeDir: node.config.dir })
+    const result = await exportChain(ledgers, target, { from, to, attach, signal, nodeDir: config.dir })
     node.log.info(
       { path: result.path, bytes: result.bytes, first: result.first, last: result.last },
       'ledgers are exported'

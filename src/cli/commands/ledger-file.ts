@@ -6,7 +6,8 @@
 import type { Command } from 'commander'
 import { formatCount } from '../../base/util/format.ts'
 import { describeAwaited } from '../../operator/admin-api/history-words.ts'
-import { MAX_SEQ } from '../../operator/admin-api/index.ts'
+import { AdminError, MAX_SEQ } from '../../operator/admin-api/index.ts'
+import type { ExportRequest } from '../../operator/admin-api/operations.ts'
 import type { Recovery } from '../../storage/ledger/index.ts'
 import { CliError } from '../errors.ts'
 import { STDIO, withInputFile, withOutputFile } from '../named-file.ts'
@@ -18,22 +19,33 @@ import { loadBackup } from '../operator/node-api.ts'
 import { orderArchive } from '../operator/order-archive.ts'
 import type { RecoveryOption } from '../operator/recovery-option.ts'
 import { type JsonOption, requireContractDir, wholeNumber } from '../options.ts'
-import { formatRange, printFields, printLine, printNote, printValue } from '../terminal/output.ts'
+import { formatRange, printable, printFields, printLine, printNote, printValue } from '../terminal/output.ts'
 
 interface ExportCommandOptions extends JsonOption {
   from?: number
   to?: number
 }
 
+const loadPrograms = () => import('../../operator/export-programs.ts')
+
 async function runExport(dir: string, file: string, options: ExportCommandOptions): Promise<void> {
   await requireContractDir(dir)
   await noteIfCutOff(dir)
   const range = { from: options.from, to: options.to }
   const { json } = options
-  const write = orderArchive({ dir, route: '/v1/export', body: range, json }, async (target, task) =>
-    (await loadBackup()).exportDirectory(dir, target, { ...range, ...task })
-  )
-  const result = await withOutputFile(file, { nodeDir: dir, json }, write)
+  const exportWith = (body: Omit<ExportRequest, 'path'>) => {
+    const write = orderArchive({ dir, route: '/v1/export', body, json }, async (target, task) => {
+      const attach = (await loadPrograms()).attachPrograms(dir)
+      return await (await loadBackup()).exportDirectory(dir, target, { ...range, ...task, attach })
+    })
+    return withOutputFile(file, { nodeDir: dir, json }, write)
+  }
+  const result = await exportWith({ ...range, replayable: true }).catch((error: unknown) => {
+    if (!(error instanceof AdminError) || !error.message.startsWith('replayable:')) throw error
+    printNote('note: the node runs an older release, so the file lacks the programs that an audit needs')
+    return exportWith(range)
+  })
+  for (const note of result.notes ?? []) printNote(`note: ${printable(note)}`)
   if (result.awaitedBefore !== undefined) printNote(`note: the file lacks ${describeAwaited(result.awaitedBefore)}`)
   for (const { first, last } of result.apart ?? [])
     printNote(`note: a gap keeps ledgers ${first} to ${last} out of this file: export them with --from ${first}`)
@@ -57,8 +69,9 @@ async function runImport(dir: string, file: string, options: JsonOption & Identi
   await requireContractDir(dir)
   const identities = await readIdentities(options, { 'the file': file === STDIO })
   const { importDirectory } = await loadBackup()
+  const { importPrograms } = await loadPrograms()
   const result = await withInputFile(file, (source) =>
-    runLongTask(options, (task) => importDirectory(dir, source, { ...task, identities }))
+    runLongTask(options, (task) => importDirectory(dir, source, { ...task, identities, importPrograms }))
   )
   noteUnconfirmed(result.first, result.last)
   if (result.note !== undefined) printNote(`warning: ${result.note}`)
@@ -113,13 +126,17 @@ export async function verifyFile(file: string, options: JsonOption & RecoveryOpt
 export function addLedgerFileCommands(ledger: Command): void {
   ledger
     .command('export <dir> <file>')
-    .description('Export ledgers and their proofs to a new file; the node may be running.')
+    .description('Export ledgers with their proofs and programs to a new file; the node may be running.')
     .option(
       '--from <seq>',
       'first ledger; default: the oldest that is kept, or the first after a gap',
       wholeNumber(1, MAX_SEQ)
     )
-    .option('--to <seq>', 'last ledger; default: the newest', wholeNumber(1, MAX_SEQ))
+    .option(
+      '--to <seq>',
+      'last ledger, followed by the one that records its result; default: the newest',
+      wholeNumber(1, MAX_SEQ)
+    )
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p ledger export ./node1 ./ledgers.hpl')
     .action(runExport)

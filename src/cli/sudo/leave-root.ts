@@ -165,6 +165,7 @@ const RULES: Record<string, Rule> = {
   },
   query: (command) => enterNodes(command, { takesFile: true }),
   'ledger verify': (command) => enterNodes(command, { takesFile: true }),
+  replay: (command) => enterNodes(command, { takesFile: command.opts().network !== undefined }),
   'state hash': (command) => enterNodes(command, { takesFolder: true }),
   new: (command) => enterPlace(argumentOf(command), { builds: true, needsRoot: hasLowPort(command) }),
   init: (command) => enterPlace(argumentOf(command), { builds: true }),

@@ -148,6 +148,8 @@ export interface ExportRequest {
   from?: number | undefined
   /** Default: the last ledger, or the last one before a gap that follows `from`. */
   to?: number | undefined
+  /** Adds what an audit needs: the programs, a kept state, and the ledger after `to`. */
+  replayable?: boolean | undefined
 }
 
 export interface ExportView {
@@ -161,6 +163,8 @@ export interface ExportView {
   apart?: { first: number; last: number }[]
   /** The node has yet to fetch the ledgers before this one. */
   awaitedBefore?: number
+  /** What a `replayable` file lacks for an audit. */
+  notes?: string[]
 }
 
 export interface StateDiffRequest {

@@ -111,7 +111,7 @@ const BACKUP = v.strictObject({
   allowMissingProgram: flag,
   keep: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1)))
 })
-const EXPORT = v.strictObject({ path, from: v.optional(seq), to: v.optional(seq) })
+const EXPORT = v.strictObject({ path, from: v.optional(seq), to: v.optional(seq), replayable: flag })
 const SKIP = v.strictObject({ name: v.string(), event: v.optional(v.string()), reply: flag })
 const RESUME = v.strictObject({ name: v.string(), from: v.optional(seq) })
 const STATE_DIFF = v.strictObject({ peer, files: flag })

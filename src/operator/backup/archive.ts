@@ -31,8 +31,8 @@ import { writeNewFile } from './new-file.ts'
 export type ArchiveKind = 'ledgers' | 'backup'
 
 /** A file gets the lowest version that has all its frames, so that older releases can read it if possible. */
-export const VERSIONS = { plain: 1, privateFiles: 2 } as const
-const NEWEST: Record<ArchiveKind, number> = { ledgers: VERSIONS.plain, backup: VERSIONS.privateFiles }
+export const VERSIONS = { plain: 1, privateFiles: 2, programs: 2 } as const
+const NEWEST: Record<ArchiveKind, number> = { ledgers: VERSIONS.programs, backup: VERSIONS.privateFiles }
 const END = 255
 const FRAME_HEAD_BYTES = 5
 const HASH_BYTES = 32

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { addAbortSignal, Readable } from 'node:stream'
 import { commandLog } from '../../base/logs/command-log.ts'
 import { hasLedgers } from '../../base/system/directory-owner.ts'
-import { withOpen } from '../../base/util/files.ts'
+import { removeAll, withOpen } from '../../base/util/files.ts'
 import { contractPaths, loadConfig } from '../../config/index.ts'
 import { withStateStore, withStoppedLedgers } from '../../engine/replication/stopped.ts'
 import { saveStoppedPeers } from '../../network/peers/saved-peers.ts'
@@ -36,6 +36,12 @@ export async function exportDirectory(
   return await withChain(dir, (store) => exportLedgers(store, target, { ...options, nodeDir: dir }))
 }
 
+interface DirectoryImport extends LedgerProgress {
+  identities?: string[]
+  /** Takes the programs of an export from the folder `unpacked`, once its ledgers are in the store. */
+  importPrograms?: (dir: string, unpacked: string, ledgers: LedgerStore) => Promise<void>
+}
+
 /**
  * `importLedgers` for a node directory whose node does not run. A backup gives only older ledgers and missing outputs.
  *
@@ -44,7 +50,7 @@ export async function exportDirectory(
 export async function importDirectory(
   dir: string,
   given: ArchiveSource,
-  { identities, ...options }: LedgerProgress & { identities?: string[] } = {}
+  { identities, importPrograms, ...options }: DirectoryImport = {}
 ): Promise<ImportReport> {
   // An invalid hp.cfg must not prevent an import. The node prunes any surplus once it runs.
   const history = (await loadConfig(dir, { checkFiles: false, needsKey: false }).catch(() => null))?.history
@@ -52,8 +58,18 @@ export async function importDirectory(
   const hadLedgers = await hasLedgers(dir)
   const take = async (store: LedgerStore, source: SavedSource) => {
     const takesBackup = hadLedgers && (await isBackupFile(typeof source === 'string' ? source : source.content))
-    if (!takesBackup || store.getGenesis() === null || store.tip().seq === 0)
-      return await importLedgers(store, source, { ...options, history })
+    if (!takesBackup || store.getGenesis() === null || store.tip().seq === 0) {
+      const unpackInto = join(contractPaths(dir).hist, 'import-programs.tmp')
+      // A killed import may have left it.
+      await removeAll(unpackInto)
+      try {
+        const report = await importLedgers(store, source, { ...options, history, unpackInto })
+        await importPrograms?.(dir, unpackInto, store)
+        return report
+      } finally {
+        await removeAll(unpackInto)
+      }
+    }
     const { backupId } = store.older.pending
     const older = await withOpen(ArchiveReader.open(source, 'backup', options.signal, identities), async (archive) => {
       const frames = archive.frames(backupFrameBytes)

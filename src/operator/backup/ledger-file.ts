@@ -11,6 +11,8 @@ import {
   type AcceptedRecoveries,
   describeRanges,
   inRuns,
+  type KeptLedgers,
+  type KeptRange,
   type LedgerStore,
   orNull,
   type SharedLedgers
@@ -22,20 +24,20 @@ import {
   type ArchiveTarget,
   type ArchiveWriter,
   nameOf,
+  VERSIONS,
   writeArchive
 } from './archive.ts'
 import { ArchiveError } from './errors.ts'
 import { type Imported, type ImportOptions, importOlder } from './import-older.ts'
-import {
-  FrameQueue,
-  LedgerFrames,
-  type LedgerProgress,
-  ledgerFrameBytes,
-  type ReadLedger,
-  writeLedgerFrames
-} from './ledger-frames.ts'
+import { FrameQueue, LedgerFrames, type LedgerProgress, type ReadLedger, writeLedgerFrames } from './ledger-frames.ts'
+import { exportFrameBytes, skipToLedgers, unpackFiles } from './unpack.ts'
 
-export interface ExportOptions extends LedgerProgress, Omit<ExportRequest, 'path'> {
+/** Writes what a replay of these ledgers needs beside them. Returns notes on what is missing. */
+export type Attach = (archive: ArchiveWriter, ledgers: KeptLedgers, range: KeptRange) => Promise<string[]>
+
+export interface ExportOptions extends LedgerProgress, Pick<ExportRequest, 'from' | 'to'> {
+  /** With it, the file also gets the ledger after `to`, which records that one's result. */
+  attach?: Attach | undefined
   /** The file leaves this node's reserve free. */
   nodeDir?: string
 }
@@ -52,18 +54,24 @@ export async function exportLedgers(
 ): Promise<ExportView> {
   using _pin = await store.pin()
   const range = await store.rangeOf(options.from ?? options.to ?? store.first())
-  const last = options.to ?? range.tip().seq
-  const first = options.from ?? Math.min(range.first(), last + 1)
+  const { attach, nodeDir, to = range.tip().seq } = options
+  const last = attach !== undefined && to < range.tip().seq ? to + 1 : to
+  const first = options.from ?? Math.min(range.first(), to + 1)
   if (first < range.first() && store.older.awaited !== null)
     throw new ArchiveError('missing', `ledger ${first} is not here yet: the oldest one so far is ${range.first()}`)
   const ranges = [...store.earlier(), { first: store.first(), last: store.tip().seq }]
   const apart = ranges.filter((other) => other.first !== range.first() && other.first <= other.last)
   if (apart.length > 0 && last <= store.tip().seq && (first < range.first() || last > range.tip().seq))
     throw new ArchiveError('missing', `a file holds ledgers without a gap, and ${describeRanges(ranges)} are kept here`)
-  const write = (archive: ArchiveWriter) => writeLedgerFrames(archive, range, { first, last }, options)
-  const { result: _, ...written } = await writeArchive(target, 'ledgers', write, { nodeDir: options.nodeDir })
+  const write = async (archive: ArchiveWriter) => {
+    const notes = await attach?.(archive, range, { first, last })
+    await writeLedgerFrames(archive, range, { first, last }, options)
+    return notes
+  }
+  const version = attach === undefined ? VERSIONS.plain : VERSIONS.programs
+  const { result: notes, ...written } = await writeArchive(target, 'ledgers', write, { nodeDir, version })
   const awaited = options.from === undefined && store.older.awaited !== null && { awaitedBefore: store.first() }
-  return { ...written, first, last, ...awaited, ...(apart.length > 0 && { apart }) }
+  return { ...written, first, last, ...awaited, ...(apart.length > 0 && { apart }), ...(notes && { notes }) }
 }
 
 export type ExportReport = ReturnType<LedgerFrames['report']>
@@ -71,6 +79,8 @@ export type ExportReport = ReturnType<LedgerFrames['report']>
 export interface ReadOptions extends LedgerProgress {
   /** The recoveries that the operator has named. Default: none. */
   recoveries?: AcceptedRecoveries
+  /** A new folder for the file's programs. */
+  unpackInto?: string | undefined
 }
 
 /**
@@ -101,11 +111,12 @@ export async function readExportedLedgers(
 
 async function readExport<T>(
   source: ArchiveSource,
-  { signal, recoveries }: ReadOptions,
+  { signal, recoveries, unpackInto }: ReadOptions,
   read: (frames: LedgerFrames) => Promise<T>
 ): Promise<T> {
   await using archive = await ArchiveReader.open(source, 'ledgers', signal)
-  await using queue = new FrameQueue(archive.frames(ledgerFrameBytes))
+  await using queue = new FrameQueue(archive.frames(exportFrameBytes))
+  await (unpackInto === undefined ? skipToLedgers(queue) : unpackFiles(archive, queue, unpackInto))
   const result = await read(await LedgerFrames.open(archive, queue, recoveries))
   const left = await queue.peek()
   if (left !== null) throw archive.damaged(`a part of type ${left.type} is out of order`)
@@ -130,15 +141,15 @@ export interface ImportReport extends Imported {
 export async function importLedgers(
   store: LedgerStore,
   source: ArchiveSource,
-  options: ImportOptions = {}
+  options: ImportOptions & Pick<ReadOptions, 'unpackInto'> = {}
 ): Promise<ImportReport> {
   const path = nameOf(source)
   const reading = { signal: options.signal, recoveries: store.recoveries }
-  await verifyExport(source, reading)
+  await verifyExport(source, { ...reading, unpackInto: options.unpackInto })
   const report = await readExport(source, reading, (frames) => importFrames(store, frames, path, options))
   if (report.first >= store.first()) return report
   const older = await withOpen(ArchiveReader.open(source, 'ledgers', options.signal), (archive) =>
-    importOlder(store, archive.frames(ledgerFrameBytes), path, options)
+    importOlder(store, archive.frames(exportFrameBytes), path, options)
   )
   return { ...older, ...report, added: report.added + older.added, filled: report.filled + older.filled }
 }

@@ -312,26 +312,25 @@ async function findProgramOutside(config: NodeConfig, saved: PrivateFiles): Prom
 /** Writes the original program as bin/, and the deployed programs. The restored node installs the program in force. */
 async function writePrograms(archive: ArchiveWriter, dir: string): Promise<string[]> {
   const root = await findOriginalRoot(dir)
-  const notes = await writeContract(archive, root)
+  const notes = await writeFolder(archive, join(root, 'bin'), 'bin')
   if (root !== (await findOriginalRoot(dir))) throw new ArchiveError('io', DEPLOYED_MEANWHILE)
   const names = await listIfThere(contractPaths(dir).programs)
   const paths = names.map((name) => `${PROGRAMS}/${name}`).filter((path) => checkEntryPath(path) === null)
   if (paths.length > 0) await writeEntry(archive, { kind: 'dir', path: PROGRAMS })
   for (const path of paths.sort()) {
     await writeEntry(archive, { kind: 'dir', path })
-    await writeContract(archive, dir, path, notes)
+    await writeFolder(archive, join(contractPaths(dir).dir, path), path, notes)
   }
   return notes
 }
 
 /** Writes a folder without following links. Entries that cannot be restored elsewhere are skipped and reported. */
-async function writeContract(
+export async function writeFolder(
   archive: ArchiveWriter,
-  dir: string,
-  path = 'bin',
+  place: string,
+  path: string,
   notes: string[] = []
 ): Promise<string[]> {
-  const place = join(contractPaths(dir).dir, path)
   const entries = await readdir(place, { withFileTypes: true }).catch((error: unknown) => {
     if (errorCodeOf(error) === 'ENOENT') return []
     throw toArchiveError(error, `${place} cannot be read`)
@@ -352,7 +351,7 @@ async function writeContract(
     else if (entry.isFile()) await writeBinary(archive, join(place, entry.name), name)
     else {
       await writeEntry(archive, { kind: 'dir', path: name })
-      await writeContract(archive, dir, name, notes)
+      await writeFolder(archive, join(place, entry.name), name, notes)
     }
   }
   return notes

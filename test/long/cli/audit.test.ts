@@ -5,6 +5,7 @@ import { expect, it } from 'vitest'
 import { createKeyPair } from '../../../src/base/crypto/index.ts'
 import type { ReplayReport } from '../../../src/cli/debug/replay/replay.ts'
 import { HotPocketClient } from '../../../src/client/node.ts'
+import { adminRequest } from '../../../src/operator/admin-api/index.ts'
 import { callCli } from '../../helpers/call-cli.ts'
 import { onCleanup } from '../../helpers/cleanup.ts'
 import { Cluster, makeTempDir } from '../../helpers/cluster.ts'
@@ -67,22 +68,16 @@ const ask = async (node: NodeProcess, body: string): Promise<string> =>
 /** Does what docs/reference/replay.md tells an auditor to do. */
 async function startAudit(source: NodeProcess) {
   const base = await makeTempDir()
-  const [dir, backup, ledgers] = ['audit', 'start.hpb', 'ledgers.hpl'].map((name) => join(base, name)) as [
-    string,
-    string,
-    string
-  ]
-  await succeed('backup', source.dir, backup, '--no-keys')
-  const from = /^state of ledger +(\d+)$/m.exec((await succeed('restore', backup, dir)).stdout)?.[1]
-  await expect(readFile(join(dir, 'stamp'))).rejects.toThrow('ENOENT')
+  const files = [join(base, 'start.hpb')]
+  const { fullNetworkId } = await adminRequest(source.dir, '/v1/id')
+  await succeed('backup', source.dir, ...files, '--no-keys')
   return {
-    fromBackup: ['--state', join(dir, 'state'), '--from', `${from}`],
-    async import(): Promise<void> {
-      await succeed('ledger', 'export', source.dir, ledgers)
-      await succeed('ledger', 'import', dir, ledgers)
+    async export(): Promise<void> {
+      await succeed('ledger', 'export', source.dir, join(base, 'ledgers.hpl'))
+      files.push(join(base, 'ledgers.hpl'))
     },
     async replay(...args: string[]): Promise<ReplayReport> {
-      const { stdout, stderr } = await callCli(['replay', dir, '--json', ...args])
+      const { stdout, stderr } = await callCli(['replay', ...files, '--network', fullNetworkId, '--json', ...args])
       return JSON.parse(stdout || expect.fail(stderr))
     }
   }
@@ -111,9 +106,9 @@ it('an auditor replays a Python program, also while a validator was down', {
   await stamp(cluster.node(2), 'forged')
   expect(await ask(first, 'refused')).toContain('agreed on no set')
   await cluster.waitUntilSettled()
-  await audit.import()
+  await audit.export()
   await cluster.stopAll()
-  expectConfirmed(await audit.replay(...audit.fromBackup), 21)
+  expectConfirmed(await audit.replay(), 21)
 })
 
 it('two wrong keys hold up no ledger, and a replay says which messages it lacks', SLOW, async () => {
@@ -195,6 +190,6 @@ it('the previous release computes the same record, and no release shows it to us
   for (const node of cluster.nodes) await vouch(node)
   await cluster.waitUntilSettled()
   await cluster.stopAll()
-  await audit.import()
+  await audit.export()
   expectConfirmed(await audit.replay(), texts.length)
 })

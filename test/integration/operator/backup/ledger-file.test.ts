@@ -231,8 +231,8 @@ describe('a file that is no good export', () => {
       await writeFile(file, text)
       expect(await refused(file, 'no-archive')).toContain('ledger export')
     }
-    await writeFile(file, 'hp-p2p ledgers 2\n')
-    expect(await refused(file, 'newer-version')).toContain('version 2')
+    await writeFile(file, 'hp-p2p ledgers 3\n')
+    expect(await refused(file, 'newer-version')).toContain('version 3')
     await writeFile(file, 'hp-p2p backup 1\n')
     expect(await refused(file, 'no-archive')).toContain('restore')
     await writeFile(file, 'hp-p2p ledgers 1\n')
