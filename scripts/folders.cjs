@@ -227,7 +227,7 @@ const limits = {
   },
   client: {
     only: `base/crypto base/net base/codec/error base/codec/escapes base/codec/frames base/codec/request-batch base/codec/transfers
-      base/codec/upload-steps base/codec/events/cursor base/codec/events/topics base/codec/receipts/answer-hashes
+      base/codec/upload-steps base/codec/file-parts base/codec/events/cursor base/codec/events/topics base/codec/receipts/answer-hashes
       base/codec/receipts/header-summary base/codec/receipts/receipt consensus/quorum consensus/unanimity
       sdk/node/exact-json sdk/node/lists/filter sdk/node/lists/fold`
   },

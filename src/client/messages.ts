@@ -73,7 +73,7 @@ export function encodeHelo(
     readTag,
     callTag,
     // Only `Reader` knows which reads accept stale data, and it must judge the marks of validators anyway.
-    ...(readTag !== undefined && { positions: true, stale: true }),
+    ...(readTag !== undefined && { positions: true, stale: true, files: true }),
     ...(callTag !== undefined && { progress: true })
   }
   return JSON.stringify({ type: 'helo', challenge, pubkey, timestamp: timestampS, sig, ...asked, ...tags })

@@ -63,6 +63,8 @@ export interface ExecutionUser {
   key: PublicKey
   /** The user's messages of this ledger, in order. */
   inputs: Uint8Array[]
+  /** In a read that may begin a download: the id under which a library sends the file (protocols/files.md). */
+  download?: string | undefined
 }
 
 /** A program that the network has put into bin/. Its command replaces the runner's own. */

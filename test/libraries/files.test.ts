@@ -3,10 +3,13 @@ import { randomBytes } from 'node:crypto'
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { encodeQuestion, OPENING, parsePart } from '../../src/base/codec/file-parts.ts'
+import { answerOfRead } from '../../src/base/codec/frames.ts'
 import type { RequestAnswer } from '../../src/base/model/index.ts'
 import { PACKAGE_DIR } from '../../src/base/util/package.ts'
 import { renderLibraries } from '../../src/cli/project/libraries.ts'
 import { CallLine } from '../../src/client/calls/line.ts'
+import { download } from '../../src/client/files/download.ts'
 import { Uploader } from '../../src/client/files/uploader.ts'
 import { decodeAnswer } from '../../src/client/frames.ts'
 import { makeTempDir } from '../helpers/cluster.ts'
@@ -55,26 +58,22 @@ async function start(language: keyof typeof COMMANDS, program = COMMANDS[languag
       .sort()
   const serve = async () => {
     const { node, server } = await startHttp()
-    const answerBytes: number[] = []
     node.reads.readWithSeq = async (user, content) => {
       reader.user = user
-      const output = await reader.output(Buffer.from(content), true)
-      answerBytes.push(output.length)
-      return { outputs: [output], seq: 1 }
+      return { outputs: [await reader.output(Buffer.from(content), true)], seq: 1 }
     }
-    const get = (message: string, headers = {}) =>
-      fetch(`http://127.0.0.1:${server.address()?.port}/v1/read?message=${message}`, { headers })
-    return { get, answerBytes }
+    const get = (message: string) => fetch(`http://127.0.0.1:${server.address()?.port}/v1/read?message=${message}`)
+    return { get }
   }
   return { dir, writer, reader, send, put, paths, serve }
 }
 
-const bytesOf = async (response: Response) => Buffer.from(await response.arrayBuffer())
+const bytesOf = async (file: File) => Buffer.from(await file.arrayBuffer())
 
 for (const language of ['node', 'python'] as const) {
   describe(`files in ${language}`, needsLanguage(language), () => {
     it("takes the client's uploads one after another, and calls the handler once for each", async () => {
-      const { writer, send, serve, paths } = await start(language)
+      const { writer, reader, send, paths } = await start(language)
       let turn: Promise<unknown> = Promise.resolve()
       const uploader = new Uploader(new CallLine(() => false), async (message) => {
         const answers = turn.then(() => writer.send([Buffer.from(message)]))
@@ -88,9 +87,11 @@ for (const language of ['node', 'python'] as const) {
       expect(files).toMatchObject(
         contents.map(({ length }) => ({ name: 'Ü "x".png', type: 'image/png', size: length }))
       )
-      const { get } = await serve()
-      for (const [index, file] of files.entries())
-        expect(await bytesOf(await get(`get ${Object(file).id}`))).toEqual(contents[index])
+      const read = (input: Uint8Array) => reader.output(Buffer.from(input), true)
+      for (const [index, file] of files.entries()) {
+        const copy = await download(read, Buffer.from(`get ${Object(file).id}\n`), {})
+        expect(await bytesOf(copy as File)).toEqual(contents[index])
+      }
       const before = paths()
       await expect(uploader.upload(randomBytes(9), 'forbidden', {})).rejects.toThrow('you may not upload this file')
       await expect(uploader.upload(randomBytes(9), 'refuse', {})).rejects.toThrow('not this one')
@@ -200,20 +201,20 @@ for (const language of ['node', 'python'] as const) {
       expect([await send(`delete ${id}`, `get ${id}`), paths()]).toEqual([[null, '! there is no such file'], []])
     })
 
-    it('serves ranges from their own blocks, and fails where a block is lost', async () => {
+    it('gives ranges from their own blocks, and fails where a block is lost', async () => {
       const { dir, reader, put, paths, serve } = await start(language)
       const bytes = randomBytes(3 * MIB + 7)
       const id = await put(1, bytes)
-      const { get, answerBytes } = await serve()
-      const whole = await get(`get ${id}`)
-      expect((await bytesOf(whole)).equals(bytes)).toBe(true)
-      expect(Math.max(...answerBytes)).toBeLessThan(1.1 * MIB)
-      const etag = whole.headers.get('etag')
-      expect((await get(`get ${id}`, { 'If-None-Match': etag })).status).toBe(304)
+      const ask = async (start: number, length: number) => {
+        const question = { id, start, length }
+        const input = Buffer.concat([encodeQuestion(question), Buffer.from(`get ${id}\n`)])
+        return parsePart(answerOfRead(await reader.output(input, true)).payload, question)
+      }
+      expect(await ask(OPENING, 0)).toMatchObject({ head: { stored: id, size: bytes.length }, bytes: { length: 0 } })
       rmSync(join(dir, 'state/hp-files', paths()[0] as string))
-      const part = await get(`get ${id}`, { Range: `bytes=${2 * MIB - 3}-${2 * MIB + 2}`, 'If-Range': etag })
-      expect([part.status, await bytesOf(part)]).toEqual([206, bytes.subarray(2 * MIB - 3, 2 * MIB + 3)])
-      expect((await get(`get ${id}`)).status).toBe(422)
+      expect(Buffer.from((await ask(2 * MIB - 3, 6))?.bytes ?? [])).toEqual(bytes.subarray(2 * MIB - 3, 2 * MIB + 3))
+      expect(await ask(0, 6)).toBe(null)
+      const { get } = await serve()
       const report = await get('report')
       expect([report.headers.get('content-type'), await report.text()]).toEqual(['text/csv', 'a,é\n'])
       const question = `\x1e${id} part 0 1 echo 00\n`

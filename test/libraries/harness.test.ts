@@ -148,7 +148,7 @@ describe('the test harness for Node.js', () => {
       import { FileAnswer, serve } from './hp-contract.mjs'
       serve(({ text, file }, { files }) => {
         if (text === 'lookalike') return { name: 'a', type: 'text/plain', size: 1 }
-        return file?.id ?? (text === 'random' ? new FileAnswer(randomBytes(1_100_000)) : files.get(text))
+        return file?.id ?? (text === 'random' ? new FileAnswer(randomBytes(7_400_000)) : files.get(text))
       }, { mayUpload: ({ text }) => text !== 'secret' || 'sealed' })`
     const alice = (await startNetwork(write('bin/files.mjs', source))).user('alice')
     const content = Buffer.alloc(1_300_000, 'a\n\\\x1e\xff', 'latin1')

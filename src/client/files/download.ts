@@ -1,10 +1,22 @@
 /**
- * Implements `client.download`, with one read for each part of the file (protocols/files.md). Reads fail over, and are
- * verified at an untrusted node, and so the download is too. All parts must name the same version of the file.
+ * Implements `client.download` (protocols/files.md). The first read brings all of a computed file. Any other file takes
+ * one more read for each part. Reads fail over, and are verified at an untrusted node, and so the download is too. All
+ * parts must name the same version of the file.
  */
 import { bytesToHex, concatBytes, randomBytes } from '@noble/hashes/utils.js'
-import { answerOfRead, decodeText, encodeText } from '../../base/codec/frames.ts'
-import { tryParseJson } from '../../base/util/json.ts'
+import {
+  encodeQuestion,
+  encodeUnescapedMark,
+  FILE_CHANGED,
+  type FileHead,
+  type FilePart,
+  isSameVersion,
+  NO_FILE,
+  OPENING,
+  type PartQuestion,
+  parsePart
+} from '../../base/codec/file-parts.ts'
+import { answerOfRead, decodeText, isSameBytes } from '../../base/codec/frames.ts'
 import { ReconnectBackoff } from '../backoff.ts'
 import { HotPocketClientError } from '../errors.ts'
 import { decodeAnswer } from '../frames.ts'
@@ -14,7 +26,7 @@ import type { ReadOptions } from '../reading.ts'
 export interface DownloadOptions extends ReadOptions {
   /** Gets the number of bytes that have arrived so far, and the file's size. */
   onProgress?: ((received: number, size: number) => void) | undefined
-  /** Takes the bytes, so that the client holds only one part of up to 1 MiB. It is closed at the end, and aborted after a failure. */
+  /** Takes the bytes, so that the client holds only one part at a time. It is closed at the end, and aborted after a failure. */
   to?: WritableStream<Uint8Array> | undefined
 }
 
@@ -52,43 +64,56 @@ async function readParts(
   { onProgress, signal = new AbortController().signal }: DownloadOptions,
   take: (bytes: Uint8Array<ArrayBuffer>) => unknown
 ): Promise<FileFacts> {
-  const offer = answerOfRead(await read(line))
-  // This throws the contract's refusal.
-  decodeAnswer(offer)
-  if (offer.id !== 'file') throw badAnswer(NOT_A_FILE)
-  let version: string | undefined
-  for (let start = 0, length = PART_BYTES.first; ;) {
+  // By the id, a node knows which download the contract has just allowed.
+  const id = bytesToHex(randomBytes(16))
+  const ask = (start: number, length: number) => readPart(read, line, { id, start, length })
+  const opening = await retry(() => ask(OPENING, 0), signal)
+  const { size } = opening.head
+  let received = 0
+  const keep = async ({ bytes }: FilePart): Promise<void> => {
+    received += bytes.length
+    // A view of the node's message would give away the connection's tag.
+    await take(bytes.slice())
+    onProgress?.(received, size)
+  }
+  if (opening.bytes.length === size) await keep(opening)
+  for (let length = PART_BYTES.first; received < size;) {
     const askedMs = performance.now()
-    const { head, facts, bytes } = await retry(() => readPart(read, line, start, length), signal)
+    const part = await retry(() => ask(received, length), signal)
     const tookMs = performance.now() - askedMs
-    version ??= head
-    if (head !== version) throw badAnswer('the file has changed during its download: try again')
-    start += bytes.length
-    await take(bytes)
-    onProgress?.(start, facts.size)
-    if (start === facts.size) return facts
+    if (!isSameVersion(part.head, opening.head)) throw badAnswer(FILE_CHANGED)
+    await keep(part)
     if (tookMs < PART_MS.short) length = Math.min(2 * length, PART_BYTES.most)
     else if (tookMs > PART_MS.long) length = Math.max(length / 2, PART_BYTES.least)
   }
+  return factsOf(opening.head)
 }
 
-async function readPart(read: Read, line: Uint8Array, start: number, length: number) {
-  const id = bytesToHex(randomBytes(16))
-  const frame = answerOfRead(await read(concatBytes(encodeText(`\x1e${id} part ${start} ${length} `), line)))
+async function readPart(read: Read, line: Uint8Array, question: PartQuestion): Promise<FilePart> {
+  const output = await read(concatBytes(encodeQuestion(question), line))
+  const part = parsePart(payloadOf(output, question.id), question)
+  if (part === null) throw badAnswer(NOT_A_FILE)
+  return part
+}
+
+function payloadOf(output: Uint8Array, id: string): Uint8Array {
+  const mark = encodeUnescapedMark(id)
+  if (isSameBytes(output.subarray(0, mark.length), mark)) return output.subarray(mark.length)
+  const frame = answerOfRead(output)
+  if (frame.kind === 'error' && decodeText(frame.payload) === NO_FILE) throw badAnswer(NOT_A_FILE)
+  // This throws the contract's refusal.
   const payload = decodeAnswer(frame)
   if (frame.id !== id || !(payload instanceof Uint8Array)) throw badAnswer(NOT_A_FILE)
-  const bytesAt = payload.indexOf(0x0a) + 1
-  const [head, bytes] = [decodeText(payload.subarray(0, bytesAt)), payload.slice(bytesAt)]
-  const { name, type, size }: Record<string, unknown> = Object(tryParseJson(head))
-  if (typeof name !== 'string' || typeof type !== 'string' || typeof size !== 'number') throw badAnswer(NOT_A_FILE)
-  if (size < 0 || bytes.length !== Math.max(0, Math.min(length, size - start))) throw badAnswer(NOT_A_FILE)
+  return payload
+}
+
+function factsOf({ name, type, size }: FileHead): FileFacts {
   // Another user has chosen the name, and the caller may well save the file under it.
-  const facts = {
+  return {
     name: name.replace(/[/\\]/g, '_'),
     size,
     type: INERT_TYPE.exec(type.toLowerCase())?.[0] ?? 'application/octet-stream'
   }
-  return { head, facts, bytes }
 }
 
 async function retry<Result>(work: () => Promise<Result>, signal: AbortSignal): Promise<Result> {

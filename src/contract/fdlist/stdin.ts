@@ -26,6 +26,7 @@ export function encodeFdList(
 ): Uint8Array {
   const list = {
     budget: budgeted?.budget,
+    download: execution.users[0]?.download,
     events,
     hotpocket: 0.1,
     idleFailed: execution.idleFailed && 1,

@@ -65,7 +65,8 @@ export function encodeExecution(execution: Execution, pubkey: PublicKey, isRead:
       text = ''
       for (const input of inputs) parts.push(input)
     }
-    const ledger = `${shared},"users":${JSON.stringify(users.map(({ key }) => key).sort())}}`
+    const download = users[0]?.download === undefined ? '' : `,"download":"${users[0].download}"`
+    const ledger = `${shared}${download},"users":${JSON.stringify(users.map(({ key }) => key).sort())}}`
     text += headOf('ledger', '-', ledger.length + extraBytes) + ledger
   }
   parts.push(Buffer.from(text))

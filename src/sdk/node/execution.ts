@@ -66,6 +66,8 @@ export interface Facts extends BudgetFacts {
   events?: number | true
   /** True if the node also takes events for named users. */
   privateEvents?: 1
+  /** Present in a read that may begin a download: the id under which the node expects a file. */
+  download?: string
   /** Present in a replay: how the calls of `collect` and `median` ended on the network. */
   partyRecord?: string
 }
@@ -339,7 +341,9 @@ export class Execution {
         const isFile = readOnly && !isRaw && answer instanceof FileAnswer
         // Under the question's id, bytes that users control would pass for a file.
         if (question !== null && !isFile) throw new Refusal('the answer is no file')
-        const encoded = isFile ? encodeFileOfRead(answer, question) : encode(id, answer, isRaw)
+        const encoded = isFile
+          ? encodeFileOfRead(answer, question, this.#job.facts.download)
+          : encode(id, answer, isRaw)
         if (!this.#outputs.add(user, quote + encoded, SHARE.answer)) throw new Refusal('the answer is too large')
       })
       if (refusal !== null) this.#outputs.add(user, quote + encode(id, refusal, isRaw), SHARE.error)

@@ -2,6 +2,8 @@
 
 /** Bytes that need not be in memory. The hash changes whenever they do. */
 export interface FileContent {
+  /** The id of an uploaded file, which the node can send by itself. */
+  stored?: string
   hash(): string
   read(start: number, end: number): Buffer
 }

@@ -30,7 +30,7 @@ export class FileStore implements Files {
     const file = this.find(id)
     if (file === null) throw new Refusal('there is no such file')
     const answer = Object.assign(new FileAnswer('', file), { size: file.size })
-    contents.set(answer, { hash: () => file.hash, read: (start, end) => this.#read(file, start, end) })
+    contents.set(answer, { stored: id, hash: () => file.hash, read: (start, end) => this.#read(file, start, end) })
     return answer
   }
 

@@ -1,6 +1,7 @@
 """Files as the answers of reads.
 
-To serve a file over HTTP, a node repeats the read with a prefix that asks for one byte range (a "part question").
+A download opens with all of a computed file, or with the id of an uploaded one, which the node then sends by itself.
+Otherwise the read is repeated with a prefix that asks for one byte range (a "part question").
 protocols/files.md has the format.
 """
 
@@ -10,7 +11,9 @@ from collections.abc import Callable
 from .framing import _encode
 from .values import _sha256, _to_json
 
-# The most that one read gives of a file.
+# The start of the question that opens a download.
+_OPENING = 999_999_999_999_999
+# The most that any other question gets of a file.
 _PART_BYTES_MAX = 4 << 20
 
 
@@ -25,6 +28,7 @@ class FileAnswer:
         self.name: str = name  # The name under which a browser saves the file.
         self.type: str = type  # The media type, such as `image/png`.
         self.size: int = len(data)  # The number of bytes.
+        self._stored: str | None = None
         self._hash: Callable[[], str] = lambda: _sha256(data)
         self._read: Callable[[int, int], bytes] = lambda start, end: data[start:end]
 
@@ -47,9 +51,17 @@ def _open_part_question(data: bytes) -> tuple[tuple[bytes, int, int] | None, byt
     return (head[1], int(head[2]), min(int(head[3]), _PART_BYTES_MAX)), data[head.end() :]
 
 
-def _encode_file_of_read(file: FileAnswer, question: tuple[bytes, int, int] | None) -> bytes:
+def _encode_file_of_read(file: FileAnswer, question: tuple[bytes, int, int] | None, download: str | None, room: float) -> bytes:
+    """With the id `download`, the node itself opens a download, in a read without a question. An answer may fill `room`."""
+    if question is None and download is not None:
+        question = (download.encode(), _OPENING, 0)
     if question is None:
         return _encode(b"file", file._about(), False)
     request_id, start, length = question
-    head = _to_json({**file._about(), "hash": file._hash()})
-    return _encode(request_id, head + b"\n" + file.read(start, start + length), False)
+    stored = {} if file._stored is None else {"stored": file._stored}
+    head = _to_json({**file._about(), "hash": file._hash(), **stored}) + b"\n"
+    if start == _OPENING and not stored and file.size <= room:
+        whole = _encode(request_id, head + file.read(), False)
+        if len(whole) <= room:
+            return whole
+    return _encode(request_id, head + file.read(start, start + length), False)

@@ -77,6 +77,7 @@ class Files:
         size, content_hash = stored["size"], stored["hash"]
         file = FileAnswer(b"", name=stored["name"], type=stored["type"])
         file.size, file._hash, file._read = size, lambda: content_hash, lambda start, end: self._read(file_id, size, start, end)
+        file._stored = file_id
         return file
 
     def delete(self, file_id: str) -> None:

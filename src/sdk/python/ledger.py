@@ -78,6 +78,7 @@ class Ledger:
         # Outputs are held back, so that the writes of a failed request can be withdrawn.
         self._outputs = {user: bytearray() for user in self.users}
         self._writes: list[tuple[str, int]] = []
+        self._download: str | None = facts.get("download")
         self._may_emit = "events" in facts
         self._may_emit_to = facts.get("privateEvents") == 1
         self._events, self._event_count = bytearray(), 0
@@ -335,7 +336,8 @@ class Ledger:
             else:
                 value = serve_upload(payload)
             if isinstance(value, FileAnswer) and gives_files:
-                encoded = _encode_file_of_read(value, question)
+                room = _ANSWER_SHARE * min(Limits.user_output_bytes, Limits.output_bytes)
+                encoded = _encode_file_of_read(value, question, self._download, room)
             elif question:
                 # Under the question's id, bytes that users control would pass for a file.
                 raise Refusal("the answer is no file")

@@ -6,6 +6,7 @@
  * - `snapshot` keeps the last agreed state as a second directory with a write-ahead journal, for rollback and crash
  *   recovery.
  * - `serve` reads that state for peers and backups, and `copy` fetches a state from peers.
+ * - `stored-upload.ts` reads an uploaded file for a download.
  * - `replica.ts` makes disposable copies on which reads run, and `disk` has the file system helpers.
  */
 
@@ -35,6 +36,7 @@ export { explainNoRoom } from './snapshot/disk-space.ts'
 export { listFiles, type StateCopy, type Verifier } from './snapshot/verifier.ts'
 export { TreeWriter } from './snapshot/writer.ts'
 export type { SharedState, StateStore } from './store.ts'
+export { StoredUpload } from './stored-upload.ts'
 export { type ChunkWant, isChunk, rootWant } from './tree/chunks.ts'
 export { findLargestFile, measureTree } from './tree/measure.ts'
 export {

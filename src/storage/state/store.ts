@@ -551,5 +551,5 @@ export class StateStore {
 
 /** What higher layers get of a running node's store. They cannot scan, commit or roll back. */
 export type SharedState = Pick<StateStore, 'committedRoot' | 'committedTree' | 'committedSize' | 'scannedTree'> &
-  Pick<StateStore, 'pin' | 'reader' | 'metaDir' | 'snapshotDir' | 'isIntact'> &
+  Pick<StateStore, 'pin' | 'reader' | 'metaDir' | 'snapshotDir' | 'stateDir' | 'writtenTree' | 'isIntact'> &
   Pick<StateStore, 'watchCapacity' | 'shortcomings' | 'showsMappedWrites' | 'outsideChange' | 'newerFiles'>

@@ -200,16 +200,20 @@ export class Exchange implements Caller {
   /**
    * Resolves when the bytes have left this process, and must be awaited before the next write.
    *
+   * @param betweenPieces rejects to end the write
+   * @param heldBytes the memory that the caller holds meanwhile, if `data` is only a view of it
    * @returns false if nobody takes more: the caller has gone, or sent HEAD
    */
-  async write(data: Uint8Array | string): Promise<boolean> {
+  async write(data: Uint8Array | string, betweenPieces?: () => Promise<void>, heldBytes?: number): Promise<boolean> {
     if (this.method === 'HEAD') return false
     const bytes = typeof data === 'string' ? Buffer.from(data) : data
-    this.#hold(bytes.length)
+    this.#hold(heldBytes ?? bytes.length)
     let isSent = !this.#isOver
-    for (let at = 0; isSent && at < bytes.length; at += PIECE_BYTES)
+    for (let at = 0; isSent && at < bytes.length; at += PIECE_BYTES) {
+      if (at > 0) await betweenPieces?.()
       isSent = await this.#writePiece(bytes.subarray(at, at + PIECE_BYTES))
-    this.#hold(-bytes.length)
+    }
+    this.#hold(-(heldBytes ?? bytes.length))
     return isSent
   }
 

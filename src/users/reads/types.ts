@@ -30,6 +30,8 @@ export interface CutOff {
 
 /** One user may have this many reads waiting or running, over all connections. */
 export const READS_PER_USER = 256
+/** A connection is told to use only a part of its user's reads, since the user may have more connections. */
+export const READS_PER_CONNECTION = READS_PER_USER / 4
 
 /** Read-only runs of the contract on this node alone, for every user protocol. */
 export interface Reads {
@@ -54,9 +56,18 @@ export interface ReadAnswer {
   outputs: Uint8Array[]
   /** The last ledger whose execution the state includes. */
   seq: number
+  /** With the option `download`, this finds a complete upload in the state that was read. */
+  findUpload?: (id: string, size: number) => Upload | null
+}
+
+export interface Upload {
+  /** Lends a verified range of at most 1 MiB to `use`, and returns its result. Null if the bytes are deleted or damaged. */
+  lend(start: number, end: number, use: (bytes: Uint8Array) => Promise<boolean>): Promise<boolean | null>
 }
 
 export interface ReadOptions {
+  /** The id under which a library sends a file, if that is its answer. See download.ts. */
+  download?: string | undefined
   /** The read waits until the state includes this ledger, and is `unavailable` if that takes too long. */
   after?: number | undefined
   /** The user whose quota the read is charged to, if not the reader. */

@@ -9,7 +9,7 @@
 
 import { isJsonObject, tryParseJson } from '../../base/util/json.ts'
 import { TurnBudget } from '../../base/util/rates/turn-budget.ts'
-import { READS_PER_USER, type Reads } from '../reads/types.ts'
+import { READS_PER_CONNECTION, type Reads } from '../reads/types.ts'
 import { CloseCode } from '../server/close-codes.ts'
 import type { UserConditions } from '../server/conditions.ts'
 import type { ProtocolLink, ProtocolSession, UserNotice, UserProtocol } from '../server/user-protocol.ts'
@@ -21,8 +21,6 @@ const HOTPOCKET_VERSION = 0.1
 const HEX_KEY = /^[0-9a-f]{64}$/i
 const HEX_SIGNATURE = /^[0-9a-f]{128}$/i
 const HEX_TAG = /^[0-9a-f]{32}$/i
-/** A connection is told to use only a part of its user's reads, since the user may have more connections. */
-const READS_PER_CONNECTION = READS_PER_USER / 4
 /** The prototype's clients do not know these notices, and would take them for outputs. */
 const NOTICES_ON_REQUEST = new Set([
   'inputs_settled',
@@ -66,6 +64,8 @@ interface Helo {
   positions?: true
   /** Set if the user takes the answers of a node that is cut off. */
   stale?: true
+  /** Set if the user takes the parts of files from the node itself, without escapes. */
+  files?: true
   /** The 16 bytes with which its calls begin. */
   callTag?: Buffer
   /** Set if the user wants reports on large messages, which begin with `callTag`. */
@@ -77,7 +77,8 @@ export function parseHelo(data: Uint8Array): Helo | string {
   const message = tryParseJson(Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString())
   if (message === undefined) return 'helo is not JSON'
   if (!isJsonObject(message)) return 'helo is not a JSON object'
-  const { type, challenge, pubkey, timestamp, sig, notices, readTag, callTag, positions, stale, progress } = message
+  const { type, challenge, pubkey, timestamp, sig, notices, readTag, callTag, positions, stale, progress, files } =
+    message
   if (type !== 'helo') return 'first message must have type "helo"'
   if (typeof challenge !== 'string') return 'helo lacks the challenge'
   if (typeof pubkey !== 'string' || !HEX_KEY.test(pubkey)) return 'helo pubkey must be 64 hex digits'
@@ -91,6 +92,7 @@ export function parseHelo(data: Uint8Array): Helo | string {
     ...(progress === true && { progress }),
     ...(positions === true && { positions }),
     ...(stale === true && { stale }),
+    ...(files === true && { files }),
     ...(typeof readTag === 'string' && HEX_TAG.test(readTag) ? { readTag: Buffer.from(readTag, 'hex') } : {}),
     ...(typeof callTag === 'string' && HEX_TAG.test(callTag) ? { callTag: Buffer.from(callTag, 'hex') } : {})
   }

@@ -6,9 +6,10 @@
  * client changes nodes. See protocols/users.md, "Reads".
  */
 import type { PublicKey } from '../../base/model/index.ts'
-import type { ReadError, Reads } from '../reads/types.ts'
+import { type ReadAnswer, ReadError, type Reads } from '../reads/types.ts'
 import { CloseCode } from '../server/close-codes.ts'
 import type { ProtocolLink, UserNotice } from '../server/user-protocol.ts'
+import { ConnectionDownloads } from './downloads.ts'
 
 /** A request and its answer both begin with the tag of 16 bytes and an id of 4 bytes. */
 export const HEAD_BYTES = 20
@@ -31,18 +32,21 @@ export class PrototypeReads {
   private readonly beforeRefusal: (() => void) | undefined
   readonly #hasPositions: boolean
   readonly #acceptsStale: boolean
+  readonly #downloads: ConnectionDownloads | undefined
   /** The ledger that the user's next reads must include. */
   #after = 0
   /** True from the user's position until the read that it was sent for. */
   #isReadDue = false
   #sentSeq = 0
+  /** The ledger of the last read for a download. */
+  #downloadSeq = 0
 
   constructor(
     link: ProtocolLink,
     reads: Reads,
     user: PublicKey,
     tag: Buffer,
-    helo: { positions?: boolean; stale?: boolean },
+    helo: { positions?: boolean; stale?: boolean; files?: boolean },
     sendNotice: (notice: UserNotice) => void,
     beforeRefusal?: () => void
   ) {
@@ -54,6 +58,7 @@ export class PrototypeReads {
     this.beforeRefusal = beforeRefusal
     this.#hasPositions = helo.positions === true
     this.#acceptsStale = helo.stale === true
+    if (helo.files) this.#downloads = new ConnectionDownloads((content, download) => this.#read(content, download))
   }
 
   /** @returns false if the message is no read */
@@ -70,19 +75,43 @@ export class PrototypeReads {
     this.#isReadDue = false
     // A view would keep the socket's whole buffer alive while the read waits.
     const head = new Uint8Array(message.subarray(0, HEAD_BYTES))
-    const read = message.readUInt32BE(this.tag.length)
-    this.reads.arrived?.(this.user, this.link.address)
-    const options = { after: this.#after, acceptsStale: this.#acceptsStale }
-    this.reads.readWithSeq(this.user, message.subarray(HEAD_BYTES), this.link.signal, options).then(
-      ({ outputs, seq }) => {
-        this.sendPosition(seq)
-        const { cutOff } = this.reads
-        if (cutOff) this.sendNotice({ notice: 'cut_off', read, ...cutOff, seq: Math.max(0, seq) })
-        this.link.send(encodeReadAnswer(head, outputs), true)
-      },
-      (error: ReadError) => this.#refuse(head, error)
-    )
+    const content = message.subarray(HEAD_BYTES)
+    const answered =
+      this.#downloads?.take(content, (...pieces) => this.#sendPart(head, pieces)) ??
+      this.#read(content).then(({ outputs, seq }) => this.#answer(head, seq, encodeReadAnswer(head, outputs)))
+    answered.catch((error: unknown) => this.#refuse(head, error))
     return true
+  }
+
+  #read(content: Uint8Array, download?: string): Promise<ReadAnswer> {
+    this.reads.arrived?.(this.user, this.link.address)
+    const options = { after: this.#after, acceptsStale: this.#acceptsStale, download }
+    const answer = this.reads.readWithSeq(this.user, content, this.link.signal, options)
+    if (download === undefined) return answer
+    return answer.then((result) => {
+      this.#downloadSeq = Math.max(this.#downloadSeq, result.seq)
+      return result
+    })
+  }
+
+  #answer(head: Uint8Array, seq: number, message: Uint8Array, sent?: () => void): boolean {
+    this.sendPosition(seq)
+    const { cutOff } = this.reads
+    if (cutOff) {
+      const read = Buffer.from(head).readUInt32BE(this.tag.length)
+      this.sendNotice({ notice: 'cut_off', read, ...cutOff, seq: Math.max(0, seq) })
+    }
+    return this.link.send(message, true, sent)
+  }
+
+  /** The pieces are copied at once. Resolves when they have left, or the connection is lost. */
+  #sendPart(head: Uint8Array, pieces: Uint8Array[]): Promise<boolean> {
+    const length = Buffer.alloc(4)
+    length.writeUInt32BE(pieces.reduce((sum, piece) => sum + piece.length, 0))
+    const message = Buffer.concat([head, Uint8Array.of(ANSWERED), length, ...pieces])
+    return new Promise((resolve) => {
+      if (!this.#answer(head, this.#downloadSeq, message, () => resolve(true))) resolve(false)
+    })
   }
 
   /**
@@ -112,8 +141,13 @@ export class PrototypeReads {
     this.#after = Number(message.readBigUInt64BE(HEAD_BYTES))
   }
 
-  #refuse(head: Uint8Array, { code, message: reason }: ReadError): void {
+  #refuse(head: Uint8Array, error: unknown): void {
     if (this.link.signal.aborted) return
+    // The text of a disk's error may name local paths.
+    const { code, message: reason } =
+      error instanceof ReadError
+        ? error
+        : new ReadError('unavailable', 'this node could not read the file: ask another node')
     // The pool paces only the reads that run. The others count as messages, which bounds a flood.
     if (code !== 'failed') this.link.count()
     this.beforeRefusal?.()

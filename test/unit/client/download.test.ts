@@ -5,11 +5,19 @@ import { HotPocketClientError } from '../../../src/client/errors.ts'
 import { type DownloadOptions, download } from '../../../src/client/files/download.ts'
 import { encodeLine } from '../../../src/client/frames.ts'
 import { FileAnswer } from '../../../src/sdk/node/file-answer.ts'
+import { contents } from '../../../src/sdk/node/file-content.ts'
 import { encodeFileOfRead, openPartQuestion } from '../../../src/sdk/node/file-parts.ts'
 
 const KIB = 1024
 const BYTES = randomBytes(300 * KIB)
-const FILE = new FileAnswer(BYTES)
+
+/** An upload, which comes in parts. */
+function stored(bytes: Buffer): FileAnswer {
+  const file = new FileAnswer(bytes)
+  Object.assign(contents.get(file) ?? {}, { stored: '0'.repeat(32) })
+  return file
+}
+const FILE = stored(BYTES)
 
 /** `answer` gets the number of the read, and returns a file or the contract's whole output. */
 function fetchFrom(answer: (count: number, id?: string) => unknown, options: DownloadOptions = {}) {
@@ -48,7 +56,7 @@ it('waits for its stream, and asks for less on a slow link', async () => {
     write: ({ length }) => new Promise(setImmediate).then(() => void story.push(length / KIB)),
     close: () => void story.push('close')
   })
-  const file = new FileAnswer(Buffer.alloc(450 * KIB))
+  const file = stored(Buffer.alloc(450 * KIB))
   const slowly = () => {
     story.push('read')
     vi.advanceTimersByTime(6000)
@@ -56,6 +64,11 @@ it('waits for its stream, and asks for less on a slow link', async () => {
   }
   expect(await fetchFrom(slowly, { to })).toEqual({ ...file })
   expect(story.join(' ')).toBe('read read 256 read 128 read 64 read 2 close')
+})
+
+it('takes one read for a computed file', async () => {
+  const file = await fetchFrom((count) => new FileAnswer(Buffer.alloc(4_000_000, `${count}`)))
+  expect(Buffer.alloc(4_000_000, '0').equals(Buffer.from(await file.arrayBuffer()))).toBe(true)
 })
 
 it('goes on after a busy node', async () => {
@@ -69,7 +82,11 @@ it.for<[string, string, Parameters<typeof fetchFrom>[0]]>([
   ['a right that ends midway', 'not yours', (count, id) => (count < 2 ? FILE : `\x1e${id} error not yours\n`)],
   ['another kind of answer', 'not a file', () => '\x1e- json 7\n'],
   ['an echoed offer', 'not a file', () => encodeFileOfRead(FILE, null)],
-  ['a short part', 'not a file', (_, id) => (id ? `\x1e${id} bytes {"name":"","type":"","size":9}\\n\n` : FILE)]
+  [
+    'a short part',
+    'not a file',
+    (_, id) => (id ? `\x1e${id} bytes {"name":"","type":"","size":9,"hash":""}\\nabc\n` : FILE)
+  ]
 ])('fails for %s, and aborts its stream', async ([, words, answer]) => {
   const sink = { close: vi.fn(), abort: vi.fn() }
   await expect(fetchFrom(answer, { to: new WritableStream(sink) })).rejects.toThrow(words)

@@ -4,7 +4,7 @@ import { type DirNode, type FileNode, findNode } from './tree.ts'
 
 export const UPLOADS_DIR = 'hp-files'
 const UPLOAD_PATH = /^(hp-files\/[0-9a-f]{2}\/[0-9a-f]{32})\.(?:json|\d+)$/
-const FULL_PART_BYTES = 1024 * 1024
+export const FULL_PART_BYTES = 1024 * 1024
 
 export const isUploadPath = (path: string): boolean => UPLOAD_PATH.test(path)
 

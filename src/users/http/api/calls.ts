@@ -17,7 +17,7 @@ import { BoundedMap } from '../../../base/util/collections/index.ts'
 import { LightSignal, type Signal } from '../../../base/util/light-signal.ts'
 import type { IntegrationRequests } from '../../integrations/batches.ts'
 import type { Integration, IntegrationRequest } from '../../integrations/types.ts'
-import { ReadError } from '../../reads/types.ts'
+import { type ReadAnswer, ReadError } from '../../reads/types.ts'
 import type { Answered, Outcome } from '../../requests/types.ts'
 import { badRequest, HttpError } from '../errors.ts'
 import type { Exchange } from '../exchange.ts'
@@ -166,12 +166,12 @@ export class HttpCalls {
   }
 
   /**
-   * Runs a read, and returns the contract's messages. The response gets the header `HP-Ledger`.
+   * Runs a read, and returns the contract's answer. The response gets the header `HP-Ledger`.
    *
    * @param user a key that the caller has proven. Without it, the read runs as the caller's integration, or else as the
    * address's anonymous user.
    */
-  async read(exchange: Exchange, message: Uint8Array, user?: PublicKey): Promise<Uint8Array[]> {
+  async read(exchange: Exchange, message: Uint8Array, user?: PublicKey, download?: string): Promise<ReadAnswer> {
     const reader = user ?? exchange.integration?.publicKey ?? this.nobodyOf(exchange)
     // A download is a series of reads, and must end when its token is revoked.
     if (exchange.integration !== undefined) exchange.ending.throwIfAborted()
@@ -183,15 +183,14 @@ export class HttpCalls {
     const options = {
       after: afterOf(exchange),
       payer,
+      download,
       acceptsStale: exchange.status !== null || acceptsStale(exchange)
     }
-    const { outputs, seq } = await this.node.reads
-      .readWithSeq(reader, message, exchange.signal, options)
-      .catch((error) => {
-        throw error instanceof ReadError ? errorOfRead(error) : error
-      })
-    exchange.setHeader('HP-Ledger', Math.max(0, seq))
-    return outputs
+    const answer = await this.node.reads.readWithSeq(reader, message, exchange.signal, options).catch((error) => {
+      throw error instanceof ReadError ? errorOfRead(error) : error
+    })
+    exchange.setHeader('HP-Ledger', Math.max(0, answer.seq))
+    return answer
   }
 
   /** Returns the anonymous user for a caller who has proven no key. */

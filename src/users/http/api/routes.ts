@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { REQUEST_BATCH } from '../../../base/codec/request-batch.ts'
 import { PACKAGE_DIR } from '../../../base/util/package.ts'
+import { Download, type RunRead } from '../../reads/download.ts'
 import { badRequest } from '../errors.ts'
 import type { Exchange } from '../exchange.ts'
 import { isSwitchedOn } from '../target.ts'
@@ -13,7 +14,7 @@ import type { HttpRoute } from '../types.ts'
 import { plainAnswer, readAnswerOf, sendAnswer, sendAnswers, sendReadAnswer, sendReceipt } from './answers.ts'
 import { ANSWER_WAIT_MS, type HttpCalls } from './calls.ts'
 import { parseCredentials, provenReader } from './credentials.ts'
-import { sendIfFile } from './file-answer.ts'
+import { errorOfDownload, sendFile } from './file-answer.ts'
 import { createRetryKey, parseRetryKey, type RetryKey } from './one-time.ts'
 import type { ApiNode } from './types.ts'
 
@@ -68,11 +69,13 @@ async function serveRead(node: ApiNode, calls: HttpCalls, exchange: Exchange): P
   if (user !== undefined && exchange.integration !== undefined)
     throw badRequest('a read has one user: send either the token, or a signed link')
   if (user !== undefined) exchange.shares.countUser(exchange.address, user)
-  const read = async (...input: Uint8Array[]) => Buffer.concat(await calls.read(exchange, Buffer.concat(input), user))
-  if (isRaw) return await sendAnswer(exchange, plainAnswer(await read(message)))
-  const output = await read(message, LINE_END)
-  const isSent = await sendIfFile(exchange, output, (prefix) => read(prefix, message, LINE_END))
-  if (!isSent) await sendReadAnswer(exchange, readAnswerOf(output))
+  if (isRaw) {
+    const { outputs } = await calls.read(exchange, message, user)
+    return await sendAnswer(exchange, plainAnswer(Buffer.concat(outputs)))
+  }
+  const run: RunRead = (prefix, id) => calls.read(exchange, Buffer.concat([prefix, message, LINE_END]), user, id)
+  const answer = await Download.open(run).catch((error: unknown) => Promise.reject(errorOfDownload(error)))
+  await (answer instanceof Download ? sendFile(exchange, answer) : sendReadAnswer(exchange, readAnswerOf(answer)))
 }
 
 function sendInfo(node: ApiNode, exchange: Exchange): Promise<void> {

@@ -32,7 +32,13 @@ import type { AgreedChain, Engine } from '../../../engine/api/engine.ts'
 import { contractLimits, type createRunner, type RunnerPlace } from '../../../engine/run/runner.ts'
 import type { Programs } from '../../../governance/deploy/programs.ts'
 import { orNull, readConfig, type SharedLedgers } from '../../../storage/ledger/index.ts'
-import { isStateError, listChangedBlocks, roomOfReader, type SharedState } from '../../../storage/state/index.ts'
+import {
+  isStateError,
+  listChangedBlocks,
+  roomOfReader,
+  type SharedState,
+  StoredUpload
+} from '../../../storage/state/index.ts'
 import { type ReadAnswer as Answer, ReadError, type Reads } from '../../index.ts'
 import { judgeAnswer, RecentCalls } from '../../server/recent-calls.ts'
 import type { CutOff, ReadOptions } from '../types.ts'
@@ -202,7 +208,7 @@ export class ContractReads implements Reads {
     user: PublicKey,
     content: Uint8Array,
     signal: AbortSignal,
-    { after = 0, payer = user, acceptsStale = false }: ReadOptions = {},
+    { after = 0, payer = user, acceptsStale = false, download }: ReadOptions = {},
     hold?: Hold
   ): Promise<Answer> {
     if (this.#whyOff !== null) return Promise.reject(new ReadError('off', this.#whyOff))
@@ -210,7 +216,7 @@ export class ContractReads implements Reads {
     const needed = { seq: after > 0 ? Math.max(seq, after) : seq, timeMs }
     // A view would keep the socket's whole buffer alive while the read waits.
     const job = {
-      user: { key: user, inputs: [new Uint8Array(content)] },
+      user: { key: user, inputs: [new Uint8Array(content)], download },
       needed,
       after,
       acceptsStale,
@@ -387,9 +393,11 @@ export class ContractReads implements Reads {
     if (following === undefined || this.#wasServer) this.#groupSize.reset()
     else if (!isApart && !turn.isWarmUp) this.#groupSize.succeeded(users.length, durationMs, turn.queuedMs)
     if (following !== undefined && !isApart && durationMs < GROUP_LIMITS.timeoutMs) this.#keepSample(users)
-    return [outputs, ...(following ?? [])].map((own) => ({
+    const findUpload = (id: string, size: number) => StoredUpload.find(this.#options.state, version.tree, id, size)
+    return [outputs, ...(following ?? [])].map((own, index) => ({
       outputs: own[0] === undefined ? [] : splitOutput(own[0].content, config),
-      seq: version.seq
+      seq: version.seq,
+      ...(users[index]?.download !== undefined && { findUpload })
     }))
   }
 

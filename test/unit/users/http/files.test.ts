@@ -10,16 +10,17 @@ import { faultOf, NOW_MS, startHttp } from './helpers.ts'
 const READ = '/v1/read?message=get'
 
 /** @param contract gets and returns bytes in latin1 strings */
-async function startWith(contract: (input: string) => string) {
+async function startWith(contract: (input: string, download?: string) => string) {
   const http = await startHttp()
-  http.node.reads.readWithSeq = async (_, content) => ({
-    outputs: [Buffer.from(contract(Buffer.from(content).toString('latin1')), 'latin1')],
+  http.node.reads.readWithSeq = async (_user, content, _signal, { download } = {}) => ({
+    outputs: [Buffer.from(contract(Buffer.from(content).toString('latin1'), download), 'latin1')],
     seq: 1
   })
   return http
 }
 
-const serving = (file: () => FileAnswer) => startWith((input) => encodeFileOfRead(file(), openPartQuestion(input)[0]))
+const serving = (file: () => FileAnswer) =>
+  startWith((input, download) => encodeFileOfRead(file(), openPartQuestion(input)[0], download))
 
 describe('a file as the answer of a read', () => {
   it('has ranges and a validator, and runs nothing', async () => {
@@ -53,9 +54,27 @@ describe('a file as the answer of a read', () => {
     expect(await get({ 'If-None-Match': etag })).toMatchObject({ status: 200, text: whole.text })
   })
 
-  it('never mixes two versions', async () => {
+  it('is computed once, however often it changes', async () => {
     let reads = 0
-    const { ask } = await serving(() => new FileAnswer(Buffer.alloc(1_100_000, `${reads++}`)))
+    const { ask } = await serving(() => new FileAnswer(Buffer.alloc(4_000_000, `${reads++}`)))
+    expect([(await ask(READ)).bytes.equals(Buffer.alloc(4_000_000, '0')), reads]).toEqual([true, 1])
+  })
+
+  it('comes in parts from a library that knows no opening', async () => {
+    const bytes = Buffer.alloc(1_100_000, 'abc')
+    const head = JSON.stringify({ name: 'a', type: '', size: bytes.length, hash: 'h' })
+    const { ask } = await startWith((input) => {
+      const [question] = openPartQuestion(input)
+      if (question === null) return `\x1efile json ${head}\n`
+      const { id, start, length } = question
+      return `\x1e${id} bytes ${head}\\n${bytes.subarray(start, start + length)}\n`
+    })
+    expect((await ask(READ)).bytes.equals(bytes)).toBe(true)
+  })
+
+  it('never mixes two versions of a file that exceeds an answer', async () => {
+    let reads = 0
+    const { ask } = await serving(() => new FileAnswer(Buffer.alloc(7_400_000, `${Math.floor(reads++ / 2)}`)))
     await expect(ask(READ)).rejects.toThrow('aborted')
     expect(faultOf(await ask(READ, { headers: { Range: 'bytes=0-1' } }))).toBe('503 read_unavailable refused')
   })

@@ -66,7 +66,7 @@ export async function read(parts: AdapterParts, call: Call, body: Buffer): Promi
     // The library takes one line end off a read.
     const input = Buffer.concat([message, Buffer.from('\n')])
     for (let count = 1; ; count++) {
-      const answer = readAnswerOf(Buffer.concat(await calls.read(exchange, input, credentials?.user)))
+      const answer = readAnswerOf(Buffer.concat((await calls.read(exchange, input, credentials?.user)).outputs))
       if (count === READS_FOR_A_START || !hasHeader(answer, STARTING)) return answer
       await delay(START_PAUSE_MS)
     }
