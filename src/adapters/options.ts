@@ -153,7 +153,7 @@ export const OPTIONS = {
    * keep them even on nodes without the agreed world. `deploy` sets that if no validator lacks it.
    */
   times: SWITCH,
-  /** With `false`, libgcrypt and C++'s `random_device` get no agreed bytes. */
+  /** With `false`, libgcrypt and C++'s `random_device` get no agreed bytes, and Java's `Map.of` no fixed order. */
   entropy: { ...SWITCH, adapter: 'http', default: true },
   /** With `false`, the commands do not compile a Python program's modules, so it does that at each start. */
   bytecode: SWITCH,

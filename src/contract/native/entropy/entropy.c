@@ -1,6 +1,7 @@
 /*
  * A library that the adapters preload in the agreed world. It keeps other libraries from taking entropy from the
  * processor, by RDRAND or by the jitter of RDTSC, which no tracer sees. They then rely on getrandom(2), which is agreed.
+ * It also replaces a seed that Java takes from the clock.
  *
  * The adapter carries this library, so a program gets the same bytes on nodes of all releases.
  */
@@ -28,6 +29,14 @@ unsigned _ZNSt13random_device9_M_getvalEv(void *) {
   for (long count; (count = SYS(getrandom, &value, sizeof value)) != sizeof value;)
     if (count != -EINTR) __builtin_trap();
   return value;
+}
+
+/*
+ * The JDK takes the order of Map.of and Set.of from System.nanoTime, whose last digits count the clock reads of racing
+ * threads. It first asks the JVM for this seed, which is meant for repeatable builds. Any number but 0 will do.
+ */
+long JVM_GetRandomSeedForDumping(void) {
+  return 0x5deece66d;
 }
 
 /* system.c refers to this, and a loader that binds all symbols at once, as musl's does, must find it. */
