@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { createKeyPair, type KeyPair } from '../../src/base/crypto/index.ts'
 import { contractPaths } from '../../src/config/index.ts'
 import { adminPost } from '../../src/operator/admin-api/index.ts'
+import { ProcessCluster } from '../cluster/processes.ts'
 import { NodeProcess } from '../helpers/node-process.ts'
 import { findFreePort, HOST } from '../helpers/ports.ts'
 import { canMountDisks, mountSmallDisk, releaseDisk } from '../helpers/small-disk.ts'
@@ -24,10 +25,8 @@ const CLOCK = new URL('clock-shift.mjs', import.meta.url)
 const FLAGS = ['--single-threaded-gc']
 
 /** The nodes of one seed: real processes in one directory, with a proxy between each two of them. */
-export class ChaosNetwork {
+export class ChaosNetwork extends ProcessCluster {
   readonly manifest: Manifest
-  readonly dir: string
-  readonly nodes: NodeProcess[]
   readonly links: LinkProxy
   /** By which nodes are dialled. */
   private readonly proxyPorts: number[]
@@ -36,9 +35,8 @@ export class ChaosNetwork {
   readonly #others = new Map<string, string>()
 
   private constructor(manifest: Manifest, dir: string, nodes: NodeProcess[], links: LinkProxy, proxyPorts: number[]) {
+    super(dir, nodes, manifest.validators)
     this.manifest = manifest
-    this.dir = dir
-    this.nodes = nodes
     this.links = links
     this.proxyPorts = proxyPorts
   }
@@ -158,12 +156,6 @@ export class ChaosNetwork {
     symlinkSync(join(this.dir, `node${index}.log`), node.logPath)
   }
 
-  node(index: number): NodeProcess {
-    const node = this.nodes[index]
-    if (node === undefined) throw new Error(`there is no node ${index}`)
-    return node
-  }
-
   isValidator(index: number): boolean {
     return index < this.manifest.validators
   }
@@ -215,8 +207,7 @@ export class ChaosNetwork {
   /** Ends every process. Keeps the directory, with what lay on small disks, when asked. */
   async destroy(isKept: boolean): Promise<void> {
     for (const node of this.nodes) if (node.isRunning) process.kill(node.pid, 'SIGCONT')
-    await Promise.all(this.nodes.map((node) => node.stop()))
-    for (const node of this.nodes) node.killContract()
+    await this.close()
     await this.links.close()
     for (const index of this.#mounted) {
       const disk = join(this.dir, `disk${index}`)

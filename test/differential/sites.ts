@@ -3,7 +3,6 @@ import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdir } from 'node:fs/promises'
-import { join } from 'node:path'
 import { messageOf } from '../../src/base/util/thrown.ts'
 import { GalleryNetwork } from '../gallery/network.ts'
 import { findFreePort, findFreeRow, HOST } from '../helpers/ports.ts'
@@ -66,8 +65,7 @@ export async function withNodes<T>(
   const basePort = await findFreeRow(nodes * 10)
   const options = ['--nodes', nodes, '--contract', project, '--dir', dir, '--base-port', basePort, '--timeout', 120]
   await run(process.execPath, [main, 'devnet', '--once', ...options.map(String)])
-  const nodeDirs = Array.from({ length: nodes }, (_, index) => join(dir, `node${index + 1}`))
-  return await GalleryNetwork.run({ nodeDirs, basePort, main }, use)
+  return await GalleryNetwork.run({ dir, nodes, main }, use)
 }
 
 /** A careful user, as docs/http.md describes one: it repeats a request under one key, and reads its own writes. */

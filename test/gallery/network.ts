@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { DIFFERENCE_EVENTS, LOG_EVENT } from '../../src/base/util/log-events.ts'
 import { prepareContract } from '../../src/cli/devnet/contract.ts'
 import { openNetwork } from '../../src/cli/devnet/network.ts'
-import { loadConfig } from '../../src/config/index.ts'
+import { ProcessCluster } from '../cluster/processes.ts'
 import { MAIN, NodeProcess } from '../helpers/node-process.ts'
 import { PREVIOUS_RELEASE } from '../helpers/old-release.ts'
 import { findFreeRow, HOST } from '../helpers/ports.ts'
@@ -50,6 +50,12 @@ interface Layout {
   previous?: string
 }
 
+interface Programs {
+  main?: string
+  nodejs?: string
+  previous?: string | undefined
+}
+
 function addFiles(nodeDir: string, count: number): void {
   for (let at = 0; at < count; at++) {
     const folder = join(nodeDir, 'state/filler', String(Math.floor(at / 200)))
@@ -71,16 +77,11 @@ async function loadBuild(checkout: string | undefined) {
   }
 }
 
-export class GalleryNetwork implements Site {
-  readonly nodes: NodeProcess[]
+export class GalleryNetwork extends ProcessCluster implements Site {
   /** The unrest up to `expectCalm`. */
   during: Unrest | null = null
   serversKilled = 0
   readonly takesWritesAtOnce = true
-
-  private constructor(nodes: NodeProcess[]) {
-    this.nodes = nodes
-  }
 
   /** Runs the project in `dir` during `use`. */
   static async with<T>(
@@ -98,37 +99,26 @@ export class GalleryNetwork implements Site {
     const prepared = { ...contract, keys }
     const { nodeDirs } = await build.openNetwork({ dir, nodes, contract: undefined, prepared, basePort })
     for (const nodeDir of nodeDirs) addFiles(nodeDir, files)
-    return await GalleryNetwork.run({ nodeDirs, basePort, main: build.main, previous }, use)
+    return await GalleryNetwork.run({ dir, nodes, main: build.main, previous }, use)
   }
 
   /** Runs a network that `devnet` has laid out during `use`. `main` is the program of the nodes, which `nodejs` runs. */
   static async run<T>(
-    {
-      nodeDirs,
-      basePort,
-      main = MAIN,
-      nodejs,
-      previous
-    }: { nodeDirs: string[]; basePort: number; main?: string; nodejs?: string; previous?: string | undefined },
+    { dir, nodes, main = MAIN, nodejs, previous }: Pick<Layout, 'dir' | 'nodes'> & Programs,
     use: (network: GalleryNetwork) => Promise<T>
   ): Promise<T> {
-    const made = nodeDirs.map(async (path, index) => {
-      const { keys } = await loadConfig(path, { checkFiles: false })
-      const pubport = basePort + index * PORTS_PER_NODE
-      const ports = { pubport, peerport: pubport + 1, tcpport: pubport + 2 }
-      return new NodeProcess(path, keys.publicKey, `ws://${HOST}:${pubport}`, ports)
-    })
-    const network = new GalleryNetwork(await Promise.all(made))
+    const opened = Array.from({ length: nodes }, (_, index) => NodeProcess.open(join(dir, `node${index + 1}`)))
+    const network = new GalleryNetwork(dir, await Promise.all(opened))
     for (const node of network.nodes) {
       node.main = main
       node.nodejs = nodejs ?? null
     }
     if (previous !== undefined) network.#node(2).main = previous
     try {
-      await Promise.all(network.nodes.map((_, index) => network.startNode(index)))
+      await network.startAll()
       return await use(network)
     } finally {
-      await Promise.all(network.nodes.map((node) => node.stop()))
+      await network.close()
     }
   }
 
@@ -142,8 +132,7 @@ export class GalleryNetwork implements Site {
 
   async settle(): Promise<void> {
     const running = this.nodes.filter((node) => node.isRunning)
-    const statuses = await Promise.all(running.map((node) => node.waitFor('an answer', () => true)))
-    const newest = Math.max(...statuses.map(({ seq }) => seq))
+    const newest = await this.newestSeq()
     // The execution of a ledger begins when the agreed state of the one before is in its place.
     for (const node of running)
       await node.waitFor(

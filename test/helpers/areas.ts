@@ -53,7 +53,7 @@ const CLIENTS = `client old-client events reads receipt outcomes signed- cut-off
 const SERVED = `users/ ${CLIENTS} ${PARSED} libraries/python-client hostile-users bad-requests caddy clean-stop
   without-libraries hotpocket- step:histories step:whole-nodes`
 const DIAGNOSED = `operator/ health accidents peers twin-keys office-proxy netns/nat netns/partition netns/paths
-  netns/resilience netns/cloud netns/readme netns/tutorial disk- file-system growing-state lost-journal quiet-network
+  netns/resilience netns/cloud netns/readme netns/tutorial disk- file-system growing-state sim/scenes/lost-journal quiet-network
   state-damage portable program-faults programs old-libraries procedures state-disk-full integrations-guide step:topologies
   change-nodejs`
 const BACKED_UP = `operator/ service/ procedures damaged-data aged cli/root containers/ ${UPGRADES} step:histories`

@@ -4,6 +4,7 @@ import { mkdir } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { ENDS_WITH_PARENT } from '../../src/cli/start/parent.ts'
+import { loadConfig } from '../../src/config/index.ts'
 import {
   AdminError,
   adminRequest,
@@ -11,6 +12,8 @@ import {
   type PeerRow,
   type StateView
 } from '../../src/operator/admin-api/index.ts'
+import type { ClusterNode } from '../cluster/base.ts'
+import { HOST } from './ports.ts'
 import { waitUntil } from './wait.ts'
 
 /** The program under test: what `npm run build` made, or what HP_P2P_MAIN names. */
@@ -38,7 +41,7 @@ export interface LogEntry {
 const LEVEL_WARN = 40
 
 /** One node as a child process; may be started again after its end. */
-export class NodeProcess {
+export class NodeProcess implements ClusterNode {
   readonly dir: string
   readonly publicKey: string
   readonly userUrl: string
@@ -75,6 +78,16 @@ export class NodeProcess {
     this.logPath = join(dir, 'log', 'node.log')
   }
 
+  /** Takes the key and the ports from the directory's hp.cfg. */
+  static async open(dir: string): Promise<NodeProcess> {
+    const { keys, network, users } = await loadConfig(dir, { checkFiles: false })
+    const ports = { pubport: users.port ?? 0, peerport: network.wsPort ?? 0, tcpport: network.tcpPort ?? 0 }
+    return new NodeProcess(dir, keys.publicKey, `ws://${HOST}:${ports.pubport}`, ports)
+  }
+
+  get name(): string {
+    return `the node in ${this.dir}`
+  }
   get pid(): number {
     const pid = this.#child?.pid
     if (pid === undefined) throw new Error(`the node in ${this.dir} does not run`)

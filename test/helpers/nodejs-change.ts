@@ -122,8 +122,7 @@ export async function withNetwork(
   // With an empty pipe, the command ends as soon as the network runs.
   const founded = await runCli(args, 300_000, '', nodejs, main)
   expect(founded.code, founded.stderr).toBe(0)
-  const nodeDirs = Array.from({ length: NODES }, (_, index) => join(dir, `node${index + 1}`))
-  const nodes = await GalleryNetwork.run({ nodeDirs, basePort, main, nodejs }, async (network) => {
+  const nodes = await GalleryNetwork.run({ dir, nodes: NODES, main, nodejs }, async (network) => {
     await use(new Operators(network, path))
     return network.nodes
   })

@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { expect } from 'vitest'
+import { ProcessCluster } from '../cluster/processes.ts'
 import { callCli } from './call-cli.ts'
 import { onCleanup } from './cleanup.ts'
 import { makeTempDir } from './cluster.ts'
@@ -14,14 +15,13 @@ export async function succeed(...args: string[]): Promise<{ stdout: string; stde
 }
 
 /** A network that is made as the guides say, with `init`, `new`, `invite` and `join`, and so has their defaults. */
-export class ProjectNetwork {
-  readonly dir: string
+export class ProjectNetwork extends ProcessCluster {
   readonly project: string
   /** What the last `join` has printed. */
   joinOutput = ''
 
   private constructor(dir: string) {
-    this.dir = dir
+    super(dir, [])
     this.project = join(dir, 'project')
   }
 
@@ -47,6 +47,7 @@ export class ProjectNetwork {
 
   async start(dir: string, keys: object = {}): Promise<NodeProcess> {
     const node = await onFreePorts(dir, { upnp: 'off', reads: 'on', readtimeout: 60_000, ...keys })
+    this.nodes.push(node)
     onCleanup(() => node.kill())
     await node.start()
     await node.waitFor('its ledgers', ({ sync, seq }) => sync === 'synced' && seq > 0, 180_000)

@@ -2,7 +2,6 @@ import { execFileSync } from 'node:child_process'
 import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'vitest'
-import { loadConfig } from '../../src/config/index.ts'
 import { CLOCK_MARGIN_MS } from '../../src/consensus/abstention.ts'
 import { withStoppedLedgers } from '../../src/engine/replication/stopped.ts'
 import type { Cluster } from './cluster.ts'
@@ -96,10 +95,9 @@ export class Rehearsal {
 
   /** Runs the node in `dir`, with the key and the ports that its hp.cfg names now. */
   async run(dir: string): Promise<NodeProcess> {
-    const { keys, network, users } = await loadConfig(dir)
-    const ports = { pubport: users.port ?? 0, peerport: network.wsPort ?? 0, tcpport: network.tcpPort ?? 0 }
-    const known = this.cluster.nodes.find((each) => each.dir === dir && each.publicKey === keys.publicKey)
-    const node = known ?? new NodeProcess(dir, keys.publicKey, `ws://${HOST}:${ports.pubport}`, ports)
+    const opened = await NodeProcess.open(dir)
+    const known = this.cluster.nodes.find((each) => each.dir === dir && each.publicKey === opened.publicKey)
+    const node = known ?? opened
     if (known === undefined) {
       this.forget(dir)
       this.cluster.nodes.push(node)
@@ -111,7 +109,7 @@ export class Rehearsal {
 
   /**
    * Restarts a validator that has lost its journal, with that loss dated back, and waits until all vote. Ledgers must have
-   * closed since the loss. test/long/engine/lost-journal.test.ts waits for the whole minute.
+   * closed since the loss. test/sim/scenes/lost-journal.test.ts waits for the whole minute.
    */
   async shortenAbstention(node: NodeProcess, validators: number): Promise<void> {
     // This restart is no part of a procedure, and a starved node would take minutes to catch up with busy users.

@@ -56,9 +56,7 @@ export async function updateUnderLoad(path: string, filesOf: (release: string) =
   const project = writeTree(join(base, 'project'), filesOf(release))
   const founded = await startDevnet(['--dir', dir, '--contract', project], onCleanup, old)
   await founded.stop()
-  const nodeDirs = Array.from({ length: NODES }, (_, index) => join(dir, `node${index + 1}`))
-  const basePort = Number(new URL(founded.userUrls[0] ?? '').port)
-  const nodes = await GalleryNetwork.run({ nodeDirs, basePort, main: old }, async (network) => {
+  const nodes = await GalleryNetwork.run({ dir, nodes: NODES, main: old }, async (network) => {
     const books = new Books(ACCOUNTS)
     const teller = { request: (body: string) => request(network, path, body), read: () => Promise.reject() }
     await books.open(teller)
@@ -83,7 +81,7 @@ export async function updateUnderLoad(path: string, filesOf: (release: string) =
         node.main = MAIN
         await network.startNode(index)
       }
-      await waitUntil('the new wire version', async () => (await wireAt(nodeDirs[0] ?? '')) === WIRE.newest, WAIT)
+      await waitUntil('the new wire version', async () => (await wireAt(network.node(0).dir)) === WIRE.newest, WAIT)
       await awaitTransfers()
     } finally {
       isOver = true

@@ -2,13 +2,13 @@ import { copyFile, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { openNetwork } from '../../../dist/cli/devnet/network.js'
 import { parseConfigText, readConfigText, writeConfig } from '../../../dist/config/index.js'
-import { HOST, userUrls } from '../../../src/cli/devnet/ports.ts'
+import { HOST } from '../../../src/cli/devnet/ports.ts'
 import { loadBuild, OWN_BUILD } from '../../../test/chaos/build.ts'
+import { ProcessCluster } from '../../../test/cluster/processes.ts'
 import { NodeProcess } from '../../../test/helpers/node-process.ts'
 import { buildRelease, PREVIOUS_RELEASE } from '../../../test/helpers/old-release.ts'
 
 const VALIDATORS = 4
-const START_MS = 120_000
 
 export interface Build {
   name: string
@@ -45,25 +45,22 @@ export async function writeProject(dir: string): Promise<void> {
 export async function startLoadNetwork(build: Build, project: string, workDir: string): Promise<LoadNetwork> {
   const dir = await mkdtemp(join(workDir, 'network-'))
   const network = await openNetwork({ dir, nodes: VALIDATORS, contract: project, basePort: undefined })
-  const urls = userUrls(network)
-  const ports = urls.map((url) => Number(new URL(url).port))
   const settings = { wireversion: build.wireVersion, pubproxies: [HOST], pubmaxconnrate: 0, pubmaxaddrconnrate: 0 }
   const nodes: NodeProcess[] = []
-  for (const [index, nodeDir] of network.nodeDirs.entries()) {
+  for (const nodeDir of network.nodeDirs) {
     await writeConfig(nodeDir, { ...parseConfigText((await readConfigText(nodeDir)).text), ...settings })
-    const node = new NodeProcess(nodeDir, '', urls[index] as string, { pubport: 0, peerport: 0, tcpport: 0 })
+    const node = await NodeProcess.open(nodeDir)
     node.main = build.main
     node.nodeFlags = ['--single-threaded-gc']
     nodes.push(node)
   }
+  const cluster = new ProcessCluster(dir, nodes)
   const stop = async (): Promise<void> => {
-    await Promise.all(nodes.map((node) => node.stop()))
+    await cluster.close()
     await rm(dir, { recursive: true, force: true })
   }
   try {
-    await Promise.all(nodes.map((node) => node.start()))
-    for (const node of nodes)
-      await node.waitFor('all validators', ({ seq, quorum }) => seq > 0 && quorum.present === VALIDATORS, START_MS)
+    await cluster.startAll()
   } catch (error) {
     await stop()
     throw error
@@ -72,5 +69,5 @@ export async function startLoadNetwork(build: Build, project: string, workDir: s
     const dead = nodes.find(({ isRunning }) => !isRunning)
     if (dead !== undefined) throw new Error(`a node of ${build.name} has ended:\n${dead.tail()}`)
   }
-  return { ports, check, stop }
+  return { ports: nodes.map(({ ports }) => ports.pubport), check, stop }
 }

@@ -7,6 +7,7 @@ import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import type { openNetwork } from '../../../src/cli/devnet/network.ts'
 import { HOST } from '../../../src/cli/devnet/ports.ts'
+import { ProcessCluster } from '../../../test/cluster/processes.ts'
 import { NodeProcess } from '../../../test/helpers/node-process.ts'
 import { delayPorts } from '../rival/delay.ts'
 import { CpuShares, FAR, NEAR, openLink } from './machines.ts'
@@ -16,20 +17,18 @@ const START_MS = 600_000
 /** The delaying proxy takes a port just above each node's. */
 const portsOf = (index: number) => ({ pubport: 8080 + index, peerport: 22_000 + 10 * index, tcpport: 0 })
 
-export class Network {
+export class Network extends ProcessCluster {
   readonly scene: Scene
   readonly main: string
-  readonly dir: string
-  readonly nodes: NodeProcess[] = []
   readonly shares: CpuShares
   readonly #ending = new AbortController()
   readonly #leavers: (() => Promise<unknown>)[] = []
   #enterFar: string[] = []
 
   constructor(scene: Scene, main: string, dir: string, reserved: number) {
+    super(dir, [], scene.validators)
     this.scene = scene
     this.main = main
-    this.dir = dir
     this.shares = new CpuShares(reserved)
   }
 
@@ -84,7 +83,7 @@ export class Network {
       node.main = main
       this.nodes.push(node)
     }
-    await Promise.all(this.nodes.map((node) => node.start()))
+    await this.launchAll()
     await this.awaitSynced()
   }
 
@@ -117,7 +116,7 @@ export class Network {
   }
 
   async stop(): Promise<void> {
-    await Promise.all([...this.nodes.map((node) => node.stop()), ...this.#leavers.map((leave) => leave())])
+    await Promise.all([this.close(), ...this.#leavers.map((leave) => leave())])
     this.#ending.abort()
     this.shares.remove()
   }

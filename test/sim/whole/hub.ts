@@ -18,7 +18,7 @@ export interface LinkFaults {
   requestLossRate: number
 }
 
-const NO_FAULTS: LinkFaults = { lossRate: 0, duplicateRate: 0, delayMs: 20, requestLossRate: 0 }
+export const NO_FAULTS: LinkFaults = { lossRate: 0, duplicateRate: 0, delayMs: 20, requestLossRate: 0 }
 
 export interface HubEvents {
   onPublished: (from: PublicKey, topic: Topic, bytes: Uint8Array) => void

@@ -222,6 +222,7 @@ export class SimNetwork {
       inUnl: this.#options.node.validators().includes(publicKey),
       connected: known !== undefined,
       address: known === undefined ? null : `/sim/${publicKey.slice(0, 8)}`,
+      addresses: [],
       latencyMs: known === undefined ? null : 1,
       clockOffsetMs: null,
       wireVersion: known?.node.wire ?? null,
@@ -249,8 +250,17 @@ export class SimNetwork {
     for (const { node } of [...this.#peers.values()]) if (!this.accepts(node)) this.#hub.part(this, node)
   }
 
-  reachability(): Pick<ReachabilityInfo, 'state' | 'relays'> {
-    return { state: 'public', relays: [] }
+  reachability(): ReachabilityInfo {
+    const lists = { observed: [], addresses: [], dialledAt: [], relays: [], portMappings: [] }
+    return { state: 'public', source: 'config', natKind: 'none', offersRelay: false, portMappingError: null, ...lists }
+  }
+
+  duplicateKeys(): never[] {
+    return []
+  }
+
+  waiting(): never[] {
+    return []
   }
 
   relayUses(): never[] {

@@ -38,7 +38,7 @@ export const SPOKEN = 'spoken'
 
 /** What stands for the runner of contracts in one process: the contract is another process on the same machine. */
 export class SimRunner {
-  readonly capabilities = { sandbox: 'none', processBound: 'watch' }
+  readonly capabilities = { sandbox: 'none', processBound: 'watch', portable: null }
   readonly sandbox = { active: false }
   readonly diskBytes = null
   onNpl = (): void => {}

@@ -41,7 +41,11 @@ export function createPlatform(program: Program): Platform {
       undoCleanup: async () => {},
       guard: async () => ({ write: (write: () => unknown) => write(), close: () => {} })
     },
-    FileWatch: class {},
+    FileWatch: class {
+      rescued = []
+      failures = new Map()
+      lostTables = []
+    },
     createRunner: ({ dir }: { dir: string }) => new SimRunner(dir, program.ContractError),
     openNetwork: (options: NetworkOptions) => openNetwork(options, program),
     createUserServer: (options: UserServerOptions) => new UserServer(options),
