@@ -11,6 +11,7 @@ import { once } from 'node:events'
 import fs from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import * as v from 'valibot'
+import { startCpuMeter } from './cpu-meter.ts'
 import { findLacks } from './needs.ts'
 import { drawSeed } from './seeds.ts'
 import { Sources } from './sources.ts'
@@ -118,6 +119,7 @@ export class Runner {
       detached: true
     })
     fs.closeSync(log)
+    const stopCpuMeter = startCpuMeter(child.pid as number, join(scratch.path, '.times'))
 
     let deadline: NodeJS.Timeout | undefined
     const stop = () => {
@@ -133,7 +135,7 @@ export class Runner {
     // What a step has left running would disturb the next.
     signalGroup(child.pid, 'SIGKILL')
 
-    const cost = { cpu: readCpuTime(join(scratch.path, '.times')), duration: (performance.now() - startMs) / 1000 }
+    const cost = { cpu: stopCpuMeter(), duration: (performance.now() - startMs) / 1000 }
     // Some commands exit with 0 after a signal.
     if (signal.aborted) return { status: 'interrupted', why: '', ...cost }
     if (deadline !== undefined) return { status: 'failed', why: 'it hangs', ...cost }
@@ -141,14 +143,6 @@ export class Runner {
       ? { status: 'passed', why: '', ...cost }
       : { status: 'failed', why: endedBy ?? `exit code ${code}`, ...cost }
   }
-}
-
-/** Adds up what bash's `times` has printed, such as `1m2.345s`. It counts every descendant that its parent has waited for. */
-function readCpuTime(path: string): number {
-  const text = fs.existsSync(path) ? fs.readFileSync(path, 'utf8').replaceAll(',', '.') : ''
-  return text
-    .matchAll(/(\d+)m([\d.]+)s/g)
-    .reduce((sum, [, minutes, seconds]) => sum + 60 * Number(minutes) + Number(seconds), 0)
 }
 
 function signalGroup(pid: number | undefined, signal: NodeJS.Signals): void {

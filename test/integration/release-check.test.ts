@@ -1,16 +1,18 @@
-import { execFileSync, spawnSync } from 'node:child_process'
+import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import { existsSync, mkdtempDisposableSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { type Cost, Costs } from '../../scripts/release/costs.ts'
+import { startCpuMeter } from '../../scripts/release/cpu-meter.ts'
 import { type QueueOptions, runQueue } from '../../scripts/release/queue.ts'
 import { Runner, type RunnerOptions } from '../../scripts/release/runner.ts'
 import { SEARCHES } from '../../scripts/release/searches.ts'
 import { findSteps, type Step } from '../../scripts/release/step.ts'
 import { RELEASE_STEPS, STEPS } from '../../scripts/release/steps.ts'
-import { needs } from '../helpers/needs.ts'
+import { NEEDS_LINUX, needs } from '../helpers/needs.ts'
 import { writeTree } from '../helpers/trees.ts'
 import { importedByLongTier, TEST_FILES } from '../helpers/used-files.ts'
 import { waitUntil } from '../helpers/wait.ts'
@@ -85,6 +87,24 @@ describe('the runner', needs('git', hasGit()), () => {
     const busy = step('busy', `sh -c '"${process.execPath}" -e "while (process.cpuUsage().user < 300000);"; true'`)
     await open().run([busy])
     expect(open().resultOf(busy)?.cpu).toBeGreaterThan(0.25)
+  })
+
+  it('counts the CPU time of a process that nobody waits for', NEEDS_LINUX, async () => {
+    const { root } = makeCheckout()
+    const busy = 'while (process.cpuUsage().user < 300000); console.log(process.pid); setInterval(() => {}, 1000)'
+    // `sleep` never waits for the child that it inherits.
+    const script = `sh -c '"$0" -e "$1" & exec sleep 600' "$@" & read; kill $!; wait; echo orphaned; read`
+    const shell = spawn('bash', ['-c', script, '-', process.execPath, busy], { detached: true })
+    onTestFinished(() => void process.kill(-(shell.pid as number), 'SIGKILL'))
+    onTestFinished(() => void vi.useRealTimers())
+    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
+    const stop = startCpuMeter(shell.pid as number, join(root, 'no-times'))
+    await once(shell.stdout, 'data')
+    vi.advanceTimersToNextTimer()
+    shell.stdin.write('\n')
+    await once(shell.stdout, 'data')
+    vi.advanceTimersToNextTimer()
+    expect(stop()).toBeGreaterThan(0.25)
   })
 
   it('keeps a result for the sources and the command that it ran with, whatever else changes', async () => {
