@@ -190,9 +190,9 @@ class HistoryRun implements Run {
     await this.#startNodes()
     await this.watch.untilInStep(1, PATIENCE_MS)
     if (options.variant.store === 'site') return void (await this.#serveVisitors())
-    if (this.#does('webhooks') && this.build.hasIntegrations && this.#dialect === PLAIN) {
+    if (this.#does('webhooks') && this.#dialect === PLAIN) {
       this.webhooks = new Webhooks(network, this.#operators, this.timeline, options.seed, PATIENCE_MS)
-      await this.webhooks.add(this.build.sharesIntegrations)
+      await this.webhooks.add()
       this.#count('webhooks')
     }
     await this.#serve([], async () => {

@@ -69,14 +69,14 @@ export class Webhooks {
   }
 
   /** Each node sends all events. The first and the last also send replies, and share one more integration. */
-  async add(canShare: boolean): Promise<void> {
+  async add(): Promise<void> {
     await once(this.#server.listen(0, HOST), 'listening')
     const { nodes } = this.network
     for (const [index, node] of nodes.entries()) {
       await this.#addHook(node, `all${index}`, false)
       if (index === 0 || index === nodes.length - 1) await this.#addHook(node, `replies${index}`, true)
     }
-    if (!canShare || nodes.length < 2) return
+    if (nodes.length < 2) return
     const [first, last] = [this.network.node(0), this.network.node(nodes.length - 1)]
     this.shared = { token: await this.#addHook(first, 'shared', true, last), nodes: [first, last] }
   }
