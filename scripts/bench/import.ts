@@ -11,7 +11,7 @@ import { formatBytes } from '../../dist/base/util/format.js'
 import { PACKAGE_DIR } from '../../dist/base/util/package.js'
 import { parseConfigText, readConfigText, writeConfig } from '../../dist/config/index.js'
 import { parseOptions, readCount } from '../options.ts'
-import { startCpuClock } from './processes.ts'
+import { endedChildrenMs, startCpuClock } from './processes.ts'
 import { createDevnet } from './rival/hp.ts'
 import { prepareProcess, readBuild } from './rival/series.ts'
 
@@ -64,11 +64,11 @@ async function run(program: string, args: string[], input = ''): Promise<string>
 /** Returns the CPU time of the nodes with their contracts, that of the client, and the elapsed time. */
 async function measure(pids: number[], expected: string, work: () => Promise<string>): Promise<string[]> {
   await delay(REST_MS)
-  const [nodesMs, allMs, startMs] = [startCpuClock(pids), startCpuClock([process.pid]), performance.now()]
+  const [nodesMs, earlierMs, startMs] = [startCpuClock(pids), endedChildrenMs(), performance.now()]
   if ((await work()) !== expected) throw new Error('the answers are wrong')
   const tookMs = performance.now() - startMs
   await delay(REST_MS)
-  return [nodesMs(), allMs() - nodesMs(), tookMs].map((ms) => (ms / 1000).toFixed(2))
+  return [nodesMs(), endedChildrenMs() - earlierMs, tookMs].map((ms) => (ms / 1000).toFixed(2))
 }
 
 async function play(dir: string, size: number, build: (typeof builds)[number]): Promise<string[][]> {

@@ -54,6 +54,9 @@ export function startCpuClock(pids: readonly number[]): () => number {
   }
 }
 
+/** The CPU time of this process's children that have ended, in ms. */
+export const endedChildrenMs = (): number => (1000 * ticksOf(process.pid).children) / TICKS_PER_SECOND
+
 /** Reads the resource usage of a process from /proc. */
 export function usageOf(pid: number): Usage {
   const ticks = ticksOfTree(pid).reduce((sum, [, { own, children }]) => sum + own + children, 0)
