@@ -67,11 +67,13 @@ it("ends --send with the gate's refusal", async () => {
   })
 })
 
-/** Passes bytes on to the node, and cuts the connection that carries each further megabyte, in either direction. */
+/** Cuts the connections that carry the first and the second megabyte. After the second cut, the node seems to be down. */
 async function openCuttingProxy(): Promise<{ url: string; cuts: number }> {
   const proxy = { url: '', cuts: 0 }
   let passed = 0
+  let refusals = 2
   const server = createServer((user) => {
+    if (proxy.cuts === 2 && refusals-- > 0) return void user.destroy()
     const far = connect(node.ports.pubport, '127.0.0.1')
     for (const [from, to] of [
       [user, far],

@@ -32,7 +32,7 @@ import {
 } from '../../client/node.ts'
 import { decodeTicket } from '../../client/signed/ticket.ts'
 import { CliError, EXIT, lostOutput, usageError } from '../errors.ts'
-import { refuseSharedStdin, STDIO } from '../named-file.ts'
+import { checkBinaryStdout, refuseSharedStdin, STDIO } from '../named-file.ts'
 import { collectNumberedRecovery, type RecoveryOption } from '../operator/recovery-option.ts'
 import { collect, readNetworkId, seconds, wholeNumber } from '../options.ts'
 import { writeClientPackage } from '../project/client-package.ts'
@@ -40,7 +40,7 @@ import { openInteractiveSession, sendLines, sendOneByOne, showOnOneLine, showPla
 import { formatJson, printable, printLine, printNote } from '../terminal/output.ts'
 import { noteCutOff, noteIfFile, noteUnproven, unprovenMark } from '../user/caveats.ts'
 import { connectQuorum, connectUser } from '../user/connect.ts'
-import { checkDownload, download, openUpload, upload } from '../user/files.ts'
+import { download, openUpload, upload } from '../user/files.ts'
 import { phraseOption, readPhraseFile, readPipedKey, type UserOptions } from '../user/key-pair.ts'
 import { ReceiptFile } from '../user/receipt-file.ts'
 import { type Answer, answerOf, SESSION_NOTICES, type Signing, UserSession } from '../user/session.ts'
@@ -294,7 +294,7 @@ async function runUpload(urls: string[], path: string, options: ClientOptions): 
 }
 
 async function runDownload(urls: string[], path: string, options: ClientOptions): Promise<void> {
-  await checkDownload(path, options.json)
+  if (path === STDIO) checkBinaryStdout(options.json)
   const client = await connect(urls, options, true)
   await runCalls(client, 'read', options.read ?? [], options, (...call) => download(client, path, ...call))
 }

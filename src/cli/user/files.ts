@@ -5,12 +5,11 @@ import { lookup } from 'mrmime'
 import { isFile } from '../../base/util/files.ts'
 import { formatBytes } from '../../base/util/format.ts'
 import { type Send, sendTo } from '../../base/util/send.ts'
-import type { HotPocketClient, ReadOptions, RequestOptions } from '../../client/node.ts'
-import { CliError, EXIT, lostOutput } from '../errors.ts'
-import { checkBinaryStdout, readNamedFile, STDIO } from '../named-file.ts'
+import { type HotPocketClient, HotPocketClientError, type ReadOptions, type RequestOptions } from '../../client/node.ts'
+import { EXIT, lostOutput } from '../errors.ts'
+import { readNamedFile, STDIO } from '../named-file.ts'
 import { runLongTask } from '../operator/long-task.ts'
 import { mayAccess } from '../sudo/become.ts'
-import { requireNewFile } from '../sudo/operator-files.ts'
 
 const IN_BYTES = { describe: (done: number, size: number) => `${formatBytes(done)} of ${formatBytes(size)}` }
 
@@ -31,15 +30,9 @@ export function upload(
   return runLongTask(IN_BYTES, (task) => client.upload(file, message, { ...task, timeoutMs, onTicket })).catch(
     (error: unknown) => {
       if (!(error instanceof Error) || error.name !== 'NotReadableError') throw error
-      throw new CliError('the file has changed during its upload: upload it again')
+      throw new HotPocketClientError('no_effect', 'the file has changed during its upload: upload it again')
     }
   )
-}
-
-/** Call this before connecting. */
-export async function checkDownload(path: string, json: boolean | undefined): Promise<void> {
-  if (path === STDIO) checkBinaryStdout(json)
-  else await requireNewFile(resolve(path))
 }
 
 /** The file gets its name only when it is complete. Returns its description. */
