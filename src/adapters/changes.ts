@@ -30,7 +30,7 @@ const LOG_SAMPLE_BYTES = 512
 const TEXT_CONTROLS = [9, 10, 13, 27]
 
 export class FileChanges {
-  private readonly root: string
+  readonly root: string
   readonly isIgnored
   /** The path that was found last. A program mostly writes the same file again, so checking it first saves the walk. */
   #last = ''

@@ -126,7 +126,8 @@ export const OPTIONS = {
   /** With `false`, `stderr` never shows a failed command's standard output. */
   stdout: { ...SWITCH, adapter: 'stdio' },
   /**
-   * Keeps the servers for reads running when the state changes. `"sqlite"` is right for a server that caches no rows of its
+   * Sends every GET to a server for reads first, also with a cookie, and keeps those servers running when the state
+   * changes. Logins must then be in the state. `"sqlite"` is right for a server that caches no rows of its
    * SQLite databases, and `true` for one that caches no files either.
    */
   keepreader: {
@@ -136,10 +137,10 @@ export const OPTIONS = {
     adapter: 'http'
   },
   /**
-   * With `false`, the server keeps running between ledgers. That is right if it has saved all when it has responded, or
-   * after `linger`.
+   * With `true`, the server is stopped after each ledger with requests, and loses its memory. With `false`, it is never
+   * stopped for a save. That is right if it has saved all when it has responded, or after `linger`.
    */
-  shutdown: { ...SWITCH, adapter: 'http', default: true },
+  shutdown: { ...SWITCH, adapter: 'http' },
   /**
    * With `true`, the server sees every caller at 127.0.0.1, as behind a proxy on its own machine. That is right if it takes
    * the caller from `X-Forwarded-For`, and grants nothing to that address. Without the sandbox, a server on a TCP port runs
@@ -221,7 +222,7 @@ export const OPTIONS = {
 } satisfies Record<string, Option>
 
 type Values = { [Key in keyof typeof OPTIONS]: (typeof OPTIONS)[Key] extends Kind<infer Value> ? Value : never }
-export type AdapterOptions = Partial<Values> & Pick<Values, 'timeout' | 'requests' | 'stderr' | 'shutdown'>
+export type AdapterOptions = Partial<Values> & Pick<Values, 'timeout' | 'requests' | 'stderr'>
 
 /** The table, for keys that come from outside. */
 export const OPTION_ROWS: ReadonlyMap<string, Option> = new Map(Object.entries(OPTIONS))
@@ -259,7 +260,7 @@ export interface AdaptedCommand {
 
 /** What to write in the place of the options of release 0.12 that are gone. */
 const REPLACED = new Map([
-  ['overtime', 'remove it, and set "shutdown": false for a server that has saved all when it responds'],
+  ['overtime', 'remove it, because the adapter finds out when a server saves'],
   ['restart', 'remove it, and in the place of false set "keepreader": "sqlite"'],
   ['scratch', 'remove it, because a read may always write scratch files']
 ])
@@ -298,10 +299,5 @@ export function describeIdleOptions(name: AdapterName | null, options: Partial<A
 }
 
 /** With `linger` or without `shutdown`, the project has said when its server saves. */
-export const maySaveAnyTime = ({ shutdown, linger }: AdapterOptions): boolean => shutdown && linger === undefined
-
-/** A ledger for every page is how a server shares the sessions in its memory, which the default of `shutdown` would end. */
-export function checkSessions({ writes, shutdown }: Partial<AdapterOptions>): string | null {
-  if (!writes?.includes('/*') || shutdown !== undefined) return null
-  return '"writes" has "/*", so set "shutdown" too: to false if the server keeps sessions in memory, and otherwise to true'
-}
+export const maySaveAnyTime = ({ shutdown, linger }: AdapterOptions): boolean =>
+  shutdown !== false && linger === undefined

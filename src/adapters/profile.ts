@@ -1,20 +1,9 @@
 /**
  * The result of a profiling run for `hp-p2p check`, in which the adapter lets the program write beside its code,
- * and records where and when it writes. `check` derives its proposals for contract.json from it.
+ * and records where it writes. `check` derives its proposals for contract.json from it.
  */
 import { writeFileSync } from 'node:fs'
 import type { HttpRequest, HttpResponse } from './http/message.ts'
-
-/** A file that the server has written by a timer, after it had responded and gone quiet. */
-export interface LateWrite {
-  path: string
-  /** The longest time from a response to this write. For a periodic save, that is the period. */
-  afterMs: number
-  /** It may as well be a background job: the timer is long, and the server has saved other requests at once. */
-  isDoubtful?: boolean
-  /** Whether the server also saves when it is stopped. Undefined if that could not be tried. */
-  isSavedAtEnd?: boolean
-}
 
 export interface Profile {
   /** What the program has written beside its code, other than data. Folders end with a slash. */
@@ -23,14 +12,8 @@ export interface Profile {
   sharesPackages?: boolean
   /** The logs in which the server keeps data, below `state/` or `bin/`. */
   databaseLogs?: string[]
-  late?: LateWrite[]
-  /** True if a request was acknowledged, and nothing but logs was written for it while the server ran. */
+  /** True if a write was confirmed, and nothing but logs was written for it. */
   hasUnsaved?: boolean
-  /**
-   * The files that the server wrote when it was stopped. One is doubtful unless nothing else has written it, and some
-   * request seems unsaved.
-   */
-  atShutdown?: { path: string; isDoubtful: boolean }[]
   /** The server's TCP ports, the likeliest for requests first. */
   ports?: number[]
   /** The default of the variable `PORT`, and the ports that the command names. */

@@ -28,11 +28,14 @@ function readFirstByte(database: string): number | undefined {
 /** True if the database may hold uncommitted pages, which a new connection would roll back from the journal. */
 export const hasHotJournal = (database: string): boolean => (readFirstByte(database) ?? 0) !== 0
 
-/** True if a connection in exclusive locking mode holds a spent journal, which it releases only when it closes. */
-export function holdsSpentJournal(open: OpenFile[], database: string): boolean {
-  if (readFirstByte(database) !== 0) return false
+/** Between transactions, this tells the exclusive locking mode. Such a connection has its WAL-index in its own memory. */
+export function isExclusive(open: OpenFile[], database: string): boolean {
   return locksOn(open, fs.realpathSync(database)).some((lock) => EXCLUSIVE_LOCK.test(lock))
 }
+
+/** True if a connection in exclusive locking mode holds a spent journal, which it releases only when it closes. */
+export const holdsSpentJournal = (open: OpenFile[], database: string): boolean =>
+  readFirstByte(database) === 0 && isExclusive(open, database)
 
 /**
  * Removes the database's journal if it is spent. A journal that is open stays, because a transaction may write the

@@ -8,6 +8,7 @@
 import { findEditionIn } from '../base/compat/edition.ts'
 import type { Hash, PublicKey } from '../base/model/index.ts'
 import { describeProgramFault } from '../base/model/program-fault.ts'
+import type { ServerMemory } from '../base/model/server-memory.ts'
 import { BoundedMap } from '../base/util/collections/index.ts'
 import { locateAdaptedPython } from './adapted-python.ts'
 import { ContractError } from './errors.ts'
@@ -152,6 +153,16 @@ export class ContractRunner {
     return this.#tools.lostWrites.found
   }
 
+  /** Says when and why the adapted server has last lost its memory. Null if it has not since its deploy. */
+  get lostMemory(): string | null {
+    return this.#tools.lostMemory.found
+  }
+
+  /** What the memory of the adapted server holds. */
+  get serverMemory(): ServerMemory {
+    return this.#resident.serverMemory
+  }
+
   /** Takes what the adapter of a reader has printed. Readers come and go, so the runner of the ledgers keeps their note. */
   noteAdapterRead(printed: string, { seq, program }: Execution): void {
     this.#tools.lostWrites.take(printed, seq, program?.hash)
@@ -242,7 +253,8 @@ export class ContractRunner {
         this.#logFailure(execution, outcome)
       this.#logFaults(execution, outcome)
       if (this.#options.readOnly === undefined)
-        for (const note of [this.#tools.lateWriteWarning, this.#tools.lostWrites]) note.follow(execution)
+        for (const note of [this.#tools.lateWriteWarning, this.#tools.lostWrites, this.#tools.lostMemory])
+          note.follow(execution)
       return outcome
     } catch (error) {
       // A start that `stop` interrupted also counts as stopped.

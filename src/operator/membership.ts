@@ -140,6 +140,8 @@ export async function approve(
       await prepareApproval(node, wanted.hash)
       await node.programs.keepForReturn(node.chain.agreed.program)
       await node.trials.noteApproval()
+      // What the old server saves in the ledger of the trial would be undone with a trial that fails.
+      if (node.engine.status.contract.serverMemory !== 'none') await node.engine.saveServer()
     }
   }
   // The approval that this one replaces may already be in a signed proposal, so its program must stay in the store.

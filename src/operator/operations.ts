@@ -151,8 +151,9 @@ async function backup(
   target: ArchiveTarget,
   asking: AbortSignal
 ): Promise<BackupResult> {
-  const { config, ledgers, state } = node
+  const { config, ledgers, state, engine } = node
   return await writeFile(node, target, asking, async (signal) => {
+    if (engine.status.contract.serverMemory === 'unsaved') await engine.saveServer()
     const observers = node.network.connected().filter((peer) => !node.chain.isValidator(peer))
     const options = { ...order, keys, observers, signal, patienceMs: BACKUP_PATIENCE_MS, isProgramWhole }
     const running = { config, integrations: node.integrations.format(), absentAtStart: await absentAtStart }

@@ -23,7 +23,7 @@ export interface Checked {
   proposed: string[]
   /** The project's settings that are not proposed. */
   extra: string[]
-  /** The needed ones that it lacks. It may do without a quicker one, for requests that its sample lacks. */
+  /** The needed ones that it lacks. */
   missing: string[]
   /** How often `check` has started the server, and how long it took. */
   starts: number
@@ -51,16 +51,14 @@ export async function checkSettings(project: string, dir: string, { rounds, time
   const { stdout, stderr } = await runCli(args, CHECK_TIMEOUT_MS)
   const seconds = Math.round((performance.now() - beganMs) / 1000)
   if (stdout === '') throw new Error(`check gave no report: ${stderr}`)
-  const report: { okWithSettings: boolean; settings: Contract; speedUps: { options: object }[]; starts: number } =
-    JSON.parse(stdout)
+  const report: { okWithSettings: boolean; settings: Contract; starts: number } = JSON.parse(stdout)
   const given = listSettings(contract)
   // The report repeats the options that the copy already has.
   const needed = listSettings(report.settings).filter((setting) => setting !== `"timeout": ${timeout}`)
-  const proposed = [...needed, ...report.speedUps.flatMap(({ options }) => listSettings({ ...options }))]
   return {
     isPassed: report.okWithSettings,
-    proposed,
-    extra: given.filter((setting) => !proposed.includes(setting)),
+    proposed: needed,
+    extra: given.filter((setting) => !needed.includes(setting)),
     // A slow or busy machine is told to raise the timeout of any program.
     missing: needed.filter((setting) => !given.includes(setting) && !setting.startsWith('"timeout"')),
     starts: report.starts,

@@ -2,7 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import type { AdaptedCommand } from '../../src/adapters/options.ts'
-import { judgeProfile, profileProgram } from '../../src/cli/debug/check/adapters/profile.ts'
+import { profileProgram, proposePlaces } from '../../src/cli/debug/check/adapters/profile.ts'
 import { Visits } from '../../src/cli/debug/check/adapters/visits.ts'
 import { adaptedCommandOf, Lab } from '../../src/cli/debug/check/lab.ts'
 import { examineSurroundings } from '../../src/operator/diagnosis/sandbox.ts'
@@ -211,27 +211,14 @@ describe('the survey', NEEDS_WORLD, () => {
     const command = adaptedCommandOf(subject) as AdaptedCommand
     const run = { workDir: await makeTempDir(), signal: new AbortController().signal }
     const found = (await profileProgram(subject, [Buffer.from('POST /a')], run)).survey ?? { beside: [] }
-    const { needs } = judgeProfile(found, command.options)
+    const needs = proposePlaces(found.beside, command.options, true, found.databaseLogs)
     return { ...found, settings: Object.fromEntries(needs.map(({ key, value }) => [key, value])) }
   }
-
-  it('measures the period of a save, also if a repeated request changes nothing', async () => {
-    const { late, settings } = await survey(notesServer(`setInterval(save, 2500); ${AT_END}`))
-    expect(late?.[0]?.afterMs).toBeGreaterThan(2400)
-    expect(settings).toEqual({ linger: expect.toSatisfy((ms: number) => ms > 2500 && ms < 4000) })
-    const once = await survey(notesServer('setInterval(save, 2500)', 'if (notes) return response.end()'))
-    expect(once.settings.linger).toBeGreaterThan(2500)
-  })
 
   it("takes a database's log beside the code for data, whatever its name and folder", async () => {
     const saving = `fs.mkdirSync(__dirname + '/logs'); fs.writeFileSync(__dirname + '/logs/queue.log', '\\0')
       for (const name of ['shop.script', 'shop.log', 'app.log']) fs.writeFileSync(__dirname + '/' + name, 'text')`
     const { settings } = await survey(notesServer(saving, "fs.writeFileSync('notes', url)"))
     expect(settings).toEqual({ data: ['bin/logs/', 'bin/shop.log', 'bin/shop.script'], local: ['bin/app.log'] })
-  })
-
-  it('finds the need for `shutdown` behind a log of any name', async () => {
-    const files = notesServer(AT_END, "fs.appendFileSync('access.txt', url + '\\n')")
-    expect((await survey(files)).settings).toEqual({ shutdown: true })
   })
 })

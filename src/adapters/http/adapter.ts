@@ -13,12 +13,15 @@ import { type AdapterOptions, bodyBytesOf } from '../options.ts'
 import { loadVisitor, type ProfilingVisitor } from '../profile.ts'
 import { callerHeaders } from './callers.ts'
 import { agreedStateDir } from './copy-layout.ts'
+import { hasCredentials } from './credentials.ts'
 import { headerOf, headersForServer } from './headers.ts'
 import {
   AS_HEAD,
+  DEFERRED,
   type Header,
   HttpMessageError,
   type HttpRequest,
+  MAY_DEFER,
   PART,
   parseRequest,
   parseResponse,
@@ -29,8 +32,12 @@ import {
 } from './message.ts'
 import { ReadServer } from './reader.ts'
 import { ownResponse, refuse } from './responses.ts'
+import { SaveHabits } from './save-habits.ts'
 import { LedgerServer } from './writer.ts'
-import { isMeantToRead, isWritingPath } from './writing-paths.ts'
+import { isExceptedPath, isMeantToRead, isWritingPath } from './writing-paths.ts'
+
+/** A server for reads is started for one page in this many. The ledgers of the others cost about as much as that start. */
+const PAGES_FOR_A_START = 100
 
 type Message = Pick<Request, 'user' | 'bytes' | 'readOnly' | 'file'>
 
@@ -58,6 +65,7 @@ export class HttpAdapter {
   readonly #writer: LedgerServer
   readonly #reader: ReadServer
   #budget: LedgerBudget | null = null
+  #pagesWithoutReader = 0
 
   constructor(words: readonly string[], options: AdapterOptions) {
     this.#options = options
@@ -112,6 +120,8 @@ export class HttpAdapter {
       )
     if (readOnly && isWritingPath(writes, given.target))
       return toAnswer(ownResponse(405, 'this path changes the state, which a read cannot: send a request', WRITES))
+    if (readOnly && this.#defers(given))
+      return toAnswer(ownResponse(405, 'the server for ledgers answers this: send a request', WRITES, DEFERRED))
     if (readOnly)
       return toAnswer(
         await this.#reader.serve(requestWith(['hp-readonly', '1']), version, headerOf(given.headers, PART))
@@ -127,12 +137,23 @@ export class HttpAdapter {
     return toAnswer(response)
   }
 
+  /** True for a read that may depend on the memory of the server for ledgers, or would have to wait for a start. */
+  #defers(read: HttpRequest): boolean {
+    const { shutdown, keepreader, writes } = this.#options
+    const offer = headerOf(read.headers, MAY_DEFER)
+    if (offer === undefined || shutdown || keepreader || isExceptedPath(writes, read.target)) return false
+    if (hasCredentials(read) || SaveHabits.read(agreedStateDir ?? 'state').has('memory')) return true
+    if (this.#reader.isCurrent) this.#pagesWithoutReader = 0
+    else if (offer === 'running') return ++this.#pagesWithoutReader < PAGES_FOR_A_START
+    return false
+  }
+
   async endLedger({ hash }: Pick<Ledger, 'hash'>): Promise<void> {
     if (this.#writer.isOnTrial) await this.#writer.prove()
-    else if (this.#budget === null) return await this.#writer.endIdleLedger()
-    this.#writer.isOnTrial = false
+    else if (this.#budget === null) return await this.#writer.endIdleLedger(hash)
     this.#budget = null
     await this.#writer.endLedger(hash)
+    this.#writer.isOnTrial = false
   }
 
   /** Called when the node has no more work. */

@@ -1,8 +1,7 @@
 /**
- * Brings into a ledger what its server saves after it has responded, by a timer or when it is stopped. Only a write within
- * its own ledger is as safe as the response.
+ * Stops a server within a ledger, with all that it saves after it has responded. staying.ts decides when that is needed.
  *
- * So the server is drained, gets SIGTERM, and is drained again. Draining runs the timers of the next minute, which takes no
+ * The server is drained, gets SIGTERM, and is drained again. Draining runs the timers of the next minute, which takes no
  * real time in the agreed world. Nothing of the server is left afterwards, so it can write nothing later.
  *
  * A timer beyond that minute may be a save, but also a job that must not run early, as one that deletes what has expired.
@@ -11,20 +10,23 @@
  * the probe, and unless the shutdown makes up for that timer, those requests are refused.
  */
 
+import { statSync } from 'node:fs'
 import { marks } from '../../sdk/node/marks.ts'
 import { runningNow } from '../../sdk/node/running-clock.ts'
 import { type FileChanges, nextFileTime } from '../changes.ts'
 import { type AdapterOptions, maySaveAnyTime } from '../options.ts'
 import { failLedger } from '../program.ts'
 import { retries } from '../undo-request.ts'
+import { findDatabases } from '../wal.ts'
 import { world } from '../world.ts'
-import { type HttpRequest, isSafe, SAVES_LATE } from './message.ts'
+import { type HttpRequest, SAVES_LATE } from './message.ts'
 import type { WebServer } from './server.ts'
+import { isMeantToRead } from './writing-paths.ts'
 
-const DRAIN_MS = 60_000
+export const DRAIN_MS = 60_000
 /** A debounced save may ask the wall clock whether its time has come. That clock moves only this far, as jobs go by it. */
-const WALL_MS = 5000
-const PROBE_MS = 25 * 3_600_000
+export const WALL_MS = 5000
+export const PROBE_MS = 25 * 3_600_000
 const POLL_MS = 50
 /** A note has at most 32 KiB. */
 const REFUSED_MAX = 4000
@@ -48,14 +50,12 @@ interface Unsaved {
   message: typeof marks.current
 }
 
-const mustSave = ({ method, headers }: HttpRequest): boolean =>
-  !isSafe(method) || headers.some(([name]) => name === SAVES_LATE[0])
-
-export const isAcknowledged = (request: HttpRequest, status: number): boolean => mustSave(request) && status < 400
+export const mustSave = (request: HttpRequest, { reads }: AdapterOptions): boolean =>
+  !isMeantToRead(reads, request) || request.headers.some(([name]) => name === SAVES_LATE[0])
 
 export class LateWrites {
   private readonly options: AdapterOptions
-  private readonly changes: Pick<FileChanges, 'findSince' | 'findDataSince'>
+  private readonly changes: FileChanges
   private readonly collect: () => Promise<unknown>
   /** Counts the requests of this ledger. */
   #count = 0
@@ -65,11 +65,7 @@ export class LateWrites {
   #unsavedSinceNs: bigint | undefined
 
   /** @param collect brings into the state what has been saved beside the code */
-  constructor(
-    options: AdapterOptions,
-    changes: Pick<FileChanges, 'findSince' | 'findDataSince'>,
-    collect: () => Promise<unknown>
-  ) {
+  constructor(options: AdapterOptions, changes: FileChanges, collect: () => Promise<unknown>) {
     this.options = options
     this.changes = changes
     this.collect = collect
@@ -82,14 +78,9 @@ export class LateWrites {
       if (found.kind === 'refused' && found.requests?.includes(number) !== false) return found.text
   }
 
-  /** True if it matters whether this request writes. An earlier write must then not pass for its own. */
-  dependsOn(request: HttpRequest): boolean {
-    return maySaveAnyTime(this.options) && mustSave(request)
-  }
-
-  /** Call this once the server is quiet. */
-  noteResponse(request: HttpRequest, status: number, beganNs: bigint): void {
-    const isUnsaved = this.dependsOn(request) && status < 400 && this.changes.findDataSince(beganNs) === null
+  /** Call this once the server is quiet. @param isSaved tells whether the request has written data */
+  noteResponse(request: HttpRequest, status: number, beganNs: bigint, isSaved: () => boolean): void {
+    const isUnsaved = maySaveAnyTime(this.options) && mustSave(request, this.options) && status < 400 && !isSaved()
     if (isUnsaved) this.#unsaved.push({ number: this.#count - 1, message: marks.current })
     this.#unsavedSinceNs = isUnsaved ? beganNs : undefined
   }
@@ -99,25 +90,29 @@ export class LateWrites {
     this.#unsaved = []
   }
 
-  /** Lets the server save all that it has, and ends it. If it cannot, its requests are undone and this never resolves. */
-  async stop(server: WebServer): Promise<void> {
+  /**
+   * Lets the server save all that it has, and ends it. If it cannot, its requests are undone and this never resolves.
+   *
+   * @param mayProbe false if to undo the ledger would lose an earlier save
+   */
+  async stop(server: WebServer, mayProbe: boolean): Promise<void> {
     const unsaved = this.#unsaved.splice(0)
     const hasNoSave = unsaved.length > 0 && (await this.#watch('findDataSince', this.#unsavedSinceNs))
     const isUnsaved = async () => hasNoSave && (await hasNoSave())
     const requests = unsaved.slice(0, REFUSED_MAX).map(({ number }) => number)
     const wasAlive = server.isAlive
-    if (maySaveAnyTime(this.options)) await this.#drain(server, isUnsaved)
-    else await world.pass(this.options.linger ?? 0)
+    if (!maySaveAnyTime(this.options)) await world.pass(this.options.linger ?? 0)
+    else if (!(await this.drain(server, isUnsaved))) await this.refuse(server, STAYS_BUSY)
     await this.checkPort(server)
     if (wasAlive && !server.isAlive && (await isUnsaved()))
       await this.#undo(server, { kind: 'refused', text: ENDED, requests }, unsaved[0]?.message)
-    const hasTimer = world.isLogical && world.findFirstTimer(PROBE_MS) !== null
-    if (unsaved[0] === undefined || !hasTimer || !(await isUnsaved())) return await this.#terminate(server)
+    const hasTimer = mayProbe && world.isLogical && world.findFirstTimer(PROBE_MS) !== null
+    if (unsaved[0] === undefined || !hasTimer || !(await isUnsaved())) return await this.#end(server)
 
     const { number: first, message } = unsaved[0]
     const probed = retries.findings<Finding>().find((found) => found.kind === 'probed' && found.first === first)
     if (probed?.kind === 'probed') {
-      await this.#terminate(server)
+      await this.#end(server)
       if (probed.hasTimerWritten && (await isUnsaved()))
         await this.#undo(server, { kind: 'refused', text: TOO_LATE, requests }, message)
       return
@@ -126,7 +121,7 @@ export class LateWrites {
     world.runAhead(PROBE_MS, 'both')
     const hasTimerWritten = !(await isUnsaved())
     const hasSurvived = server.isAlive
-    if (!hasTimerWritten) await this.#terminate(server)
+    if (!hasTimerWritten) await this.#end(server)
     if (!hasSurvived || !(await isUntouched()))
       await this.#undo(server, { kind: 'probed', first, hasTimerWritten }, message)
   }
@@ -142,22 +137,28 @@ export class LateWrites {
     return this.#undo(server, { kind: 'refused', text })
   }
 
-  async #terminate(server: WebServer): Promise<void> {
-    server.terminate()
-    // Many servers only close their port, and a timer then keeps them alive.
-    if (maySaveAnyTime(this.options)) await this.#drain(server, async () => server.isAlive)
-    else {
-      world.releaseTimers()
-      if (!(await server.endsWithin(this.options.timeout * 1000))) await this.#settle(server)
-    }
-    await server.kill()
+  async #end(server: WebServer): Promise<void> {
+    if (!(await this.terminate(server))) await this.refuse(server, STAYS_BUSY)
   }
 
-  /** @param isAwaited says whether real time is to pass for a timer that the agreed world does not run */
-  async #drain(server: WebServer, isAwaited: () => Promise<boolean>): Promise<void> {
-    await this.#settle(server)
-    const endMs = runningNow() + Math.min(WALL_MS, this.options.timeout * 1000)
-    while (world.findFirstTimer(0) === 0 && runningNow() < endMs && (await isAwaited())) await world.pass(POLL_MS)
+  /** Sends SIGTERM, lets the server save, and kills what is left. Returns false if that was still at work. */
+  async terminate(server: WebServer): Promise<boolean> {
+    const limitMs = this.options.timeout * 1000
+    server.terminate()
+    let isQuiet: boolean
+    // Many servers only close their port, and a timer then keeps them alive.
+    if (maySaveAnyTime(this.options)) isQuiet = await this.drain(server, async () => server.isAlive)
+    else {
+      world.releaseTimers()
+      isQuiet = (await server.endsWithin(limitMs)) || (await server.settle(limitMs))
+    }
+    await server.kill()
+    return isQuiet
+  }
+
+  /** Runs the timers of a server that is about to end. Returns false if it stays busy. */
+  async drain(server: WebServer, isAwaited: () => Promise<boolean>): Promise<boolean> {
+    if (!(await this.awaitRealTimers(server, isAwaited))) return false
     world.runAhead(DRAIN_MS, 'monotonic')
     if (world.isLogical && world.findFirstTimer(WALL_MS) !== null) {
       const hasNoSave = await this.#watch('findDataSince')
@@ -165,11 +166,32 @@ export class LateWrites {
       // The save may hold the time, so the next ledger must come after it.
       if (!(await hasNoSave())) world.owe(WALL_MS)
     }
-    await this.#settle(server)
+    return await server.settle(this.options.timeout * 1000)
   }
 
-  async #settle(server: WebServer): Promise<void> {
-    if (!(await server.settle(this.options.timeout * 1000))) await this.refuse(server, STAYS_BUSY)
+  /** Lets real time pass for timers that the agreed world does not run, while `isAwaited`. Returns false for a busy server. */
+  async awaitRealTimers(server: WebServer, isAwaited: () => Promise<boolean>): Promise<boolean> {
+    if (!(await server.settle(this.options.timeout * 1000))) return false
+    const endMs = runningNow() + Math.min(WALL_MS, this.options.timeout * 1000)
+    while (world.findFirstTimer(0) === 0 && runningNow() < endMs && (await isAwaited())) await world.pass(POLL_MS)
+    return true
+  }
+
+  /**
+   * Returns a search for a file that the server has saved since now. It leaves out what a server does as it merely closes
+   * its files: to remove some, and to move the pages of a write-ahead log into its database.
+   */
+  async watchSaves(): Promise<() => Promise<string | null>> {
+    const { root } = this.changes
+    const hasPages = (database: string) => Boolean(statSync(`${database}-wal`, { throwIfNoEntry: false })?.size)
+    const databases = findDatabases(root).logged.filter(hasPages)
+    const excused = new Set(databases.map((database) => database.slice(root.length + 1)))
+    const sinceNs = await nextFileTime()
+    return async () => {
+      await this.collect()
+      const path = this.changes.findDataSince(sinceNs, excused)
+      return path?.endsWith('/') ? null : path
+    }
   }
 
   /** Returns a test of whether the state is still as it is now, or was at that time. */

@@ -49,6 +49,13 @@ export const WRITES: Header = ['hp-adapter', 'writes']
  */
 export const SAVES_LATE: Header = ['hp-saves-late', '1']
 
+/**
+ * With this header of a read, the node says that it would send the request to a ledger instead. The value is `running` if
+ * the server for ledgers needs no start. The adapter takes the offer by `WRITES` and `DEFERRED`.
+ */
+export const MAY_DEFER = 'hp-may-defer'
+export const DEFERRED: Header = ['hp-deferred', '1']
+
 /** The node asks for HEAD in a read by a GET with this header. */
 export const AS_HEAD: Header = ['hp-method', 'HEAD']
 /** The response to HEAD has this header in the place of `Content-Length`, which no message holds. */

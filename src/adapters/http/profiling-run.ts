@@ -1,36 +1,30 @@
 /**
  * A web server's run in the profiling run of `hp-p2p check` (../profile.ts). It has one ledger, undoes nothing, and
- * ends by writing down the server's ports and times, its writes beside the code, and its late writes (late-write-profiler.ts).
+ * ends by writing down the server's ports and times, and its writes beside the code.
  */
-import type { FileChanges } from '../changes.ts'
 import { findDatabaseLogs } from '../database-logs.ts'
 import type { Mirror } from '../mirror.ts'
-import type { AdapterOptions } from '../options.ts'
 import { type Profile, saveProfile } from '../profile.ts'
 import { world } from '../world.ts'
-import { withAgreedSource } from './connection.ts'
-import { exchange, ledgerHooks } from './exchange.ts'
-import { LateWriteProfiler } from './late-write-profiler.ts'
-import type { HttpRequest } from './message.ts'
+import { DRAIN_MS } from './late-writes.ts'
 import type { Run } from './runs.ts'
 import type { WebServer } from './server.ts'
+
+/** Saves and ports that come late get this time. */
+const WATCH_MS = 5000
 
 /** The parts of the server for ledgers that a profiling run uses. */
 interface Profiled {
   stateDir: string
-  changes: FileChanges
   mirror: Mirror
   server(): WebServer | null
-  /** Brings into the state what has been saved beside the code. The server may be in the middle of a save. */
-  collect(): Promise<unknown>
+  hasUnsaved(): boolean
   hold(server: WebServer): Promise<void>
   shutDown(): Promise<void>
 }
 
 export class ProfilingRun implements Run {
-  private readonly options: AdapterOptions
   private readonly writer: Profiled
-  readonly #late: LateWriteProfiler
   readonly #seen: Required<Pick<Profile, 'ports' | 'likelyPorts' | 'usedPort' | 'startMs' | 'requestMs'>> = {
     ports: [],
     likelyPorts: [],
@@ -39,23 +33,12 @@ export class ProfilingRun implements Run {
     requestMs: 0
   }
 
-  constructor(options: AdapterOptions, writer: Profiled) {
-    this.options = options
+  constructor(writer: Profiled) {
     this.writer = writer
-    const server = { collect: writer.collect, repeat: (request: HttpRequest) => this.#repeat(request) }
-    this.#late = new LateWriteProfiler(writer.changes, server, options.linger)
-  }
-
-  needsExactStart(): boolean {
-    return true
   }
 
   noteDuration(kind: 'startMs' | 'requestMs', ms: number): void {
     this.#seen[kind] = Math.max(this.#seen[kind], ms)
-  }
-
-  noteResponse(request: HttpRequest, status: number, beganNs: bigint): void {
-    this.#late.noteResponse(request, status, beganNs)
   }
 
   stop(): Promise<void> {
@@ -72,15 +55,17 @@ export class ProfilingRun implements Run {
     const server = this.writer.server()
     if (server !== null) {
       await hold(server)
-      await this.#late.watch()
+      if (world.isLogical) world.skip(WATCH_MS)
+      else await world.pass(WATCH_MS)
+      world.runAhead(DRAIN_MS, 'monotonic')
     }
     this.#notePorts()
     const beside = mirror.survey()
     // A database may remove its log when it is closed.
     const databaseLogs = this.#findDatabaseLogs(beside)
-    const saves = await this.#late.finish(shutDown)
+    await shutDown()
     const layout = { beside: [...new Set([...beside, ...mirror.survey()])], sharesPackages: mirror.sharesPackages }
-    saveProfile(stateDir, { ...layout, ...saves, ...this.#seen, databaseLogs })
+    saveProfile(stateDir, { ...layout, ...this.#seen, databaseLogs, hasUnsaved: this.writer.hasUnsaved() })
   }
 
   #findDatabaseLogs(beside: string[]): string[] {
@@ -100,16 +85,5 @@ export class ProfilingRun implements Run {
     if (ports.length > 0) this.#seen.ports = ports
     this.#seen.likelyPorts = likelyPorts
     if (address && 'port' in address) this.#seen.usedPort = address.port
-  }
-
-  /** Sends a request again. Its response does not matter. */
-  async #repeat(request: HttpRequest): Promise<void> {
-    const [server, limitMs] = [this.writer.server(), this.options.timeout * 1000]
-    if (!server?.address || server.hasEnded) return
-    world.releaseTimers()
-    await exchange(withAgreedSource(server.address), request, limitMs, ledgerHooks(server))
-    world.endRequest()
-    await server.settle(limitMs)
-    this.writer.mirror.collect(() => server.pids())
   }
 }

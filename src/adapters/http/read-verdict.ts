@@ -72,18 +72,18 @@ export function encodeNames(header: string, names: string[]): Header {
   return [header, String(new URLSearchParams(pairs)).slice(0, NAMES_MAX * NAME_LENGTH_MAX)]
 }
 
-/** @param replaced the caller's cookies in which the read has put another id, which only its own server knows */
-export const encodeNewCookie = (replaced: string[]): Header => ['hp-adapter', ['wrote cookie', ...replaced].join(' ')]
+/** The read has set a cookie, which may name a session that only its own server knows. */
+export const NEW_COOKIE: Header = ['hp-adapter', 'wrote cookie']
 
 /** Asks for a ledger along with the read's own answer. */
-export const encodeAnsweredWrite = (written: string[], replaced: string[]): Header[] => [
-  ['hp-adapter', ['wrote state', ...replaced].join(' ')],
+export const encodeAnsweredWrite = (written: string[]): Header[] => [
+  ['hp-adapter', 'wrote state'],
   encodeNames(WROTE, written)
 ]
 
 /** What the adapter says about a read. */
 export interface ReadMarks {
-  /** Why it asks for a ledger. `session` is a new cookie in the place of one that the caller has sent. */
+  /** Why it asks for a ledger. Adapters up to release 0.13 also know `session`, a new id in a cookie that the caller has sent. */
   cause: 'state' | 'session' | 'cookie' | null
   /** The response is the server's own, and no refusal by the adapter. */
   hasAnswer: boolean

@@ -21,11 +21,11 @@ import { type AdapterOptions, disposableOf, maySaveAnyTime } from '../options.ts
 import { asStart, markFailedStart, warnOperator } from '../program.ts'
 import { whileStopped } from '../quiet.ts'
 import { agreedStateDir, isNearlyFull } from './copy-layout.ts'
+import { setsFirstCookie } from './credentials.ts'
 import { type Change, findEntry, nameOf } from './disposable.ts'
-import { exchange, type Miss, type Received } from './exchange.ts'
+import { exchange, type Miss } from './exchange.ts'
 import { hasOnlyNewChangeTime, type Write } from './folder-watch.ts'
 import { FIRST_PART, type Header, type HttpRequest, SAVES_LATE, STARTING, WRITES } from './message.ts'
-import { NewCookies } from './new-cookies.ts'
 import { fetchPart, type Part, type Send } from './parts.ts'
 import { ReadTimers } from './read-timers.ts'
 import {
@@ -33,8 +33,8 @@ import {
   describeWrites,
   encodeAnsweredWrite,
   encodeNames,
-  encodeNewCookie,
   judgeRead,
+  NEW_COOKIE,
   type ReadFacts,
   WITHOUT_PAGE,
   WROTE
@@ -59,8 +59,6 @@ const COPY_WAIT_MS = 1500
 const SETTLE_MS = 500
 /** The wait after a response may be this long, unless the last one was in vain, or the read's time runs out. */
 const VERDICT_MS = 1500
-/** The next read waits while one is repeated, so that may take only this share of `timeout`. */
-const REPEAT_SHARE = 0.3
 /** A look at the copy that is younger than this serves the next read too. */
 const LOOK_MS = 100
 /** After a `PortClash`, reads are left to the ledgers for this long. */
@@ -90,7 +88,6 @@ export class ReadServer {
   readonly #mirror: Mirror
   readonly #local: LocalFiles
   readonly #disposable: readonly string[]
-  readonly #cookies = new NewCookies()
   readonly #timers: ReadTimers
   #server: WebServer | null = null
   #writable: WritableFiles | null = null
@@ -106,7 +103,7 @@ export class ReadServer {
   #hasChangedData = false
   /** True once a read has needed a ledger. From then on, the writes of timers must not be blamed on the next read. */
   #writesData = false
-  /** False if nobody misses what the last request saves late: a ledger has got it too, or it is a repetition or excepted. */
+  /** False if nobody misses what the last request saves late: a ledger has got it too, or it is excepted. */
   #mayLoseSave = false
   #clashEndsMs = 0
   #wasBusy = false
@@ -132,6 +129,11 @@ export class ReadServer {
     this.#mirror = new Mirror(options, stateDir, 'adapter-read-program')
     this.#disposable = disposableOf(options)
     this.#timers = new ReadTimers(!maySaveAnyTime(options))
+  }
+
+  /** True if a read would need no start. */
+  get isCurrent(): boolean {
+    return this.#ofStart !== null && this.#copy.changed.size === 0 && !this.#hasChangedData
   }
 
   /** @param changed what the node knows of the changes since an earlier version */
@@ -181,15 +183,11 @@ export class ReadServer {
     if (this.#copy.times.repair(this.#copy.watch)) await nextFileTime()
     this.#cleanAtMs = null
     await this.#timers.beginRead(server)
-    const beganMs = performance.now()
     const part = await fetchPart(send, request, cursor)
     if (part === 'changed') return ownResponse(409, 'the response has changed since its first part: ask again')
-    // A repetition must be likely to end in its time, and that must end before the node's limit for the read.
-    const nowMs = performance.now()
-    const mayRepeat = nowMs - beganMs < this.#repeatMs / 2 && nowMs < endMs
     // The wait for a busy server was in vain at the first part already.
-    const leftMs = this.#wasBusy && (cursor ?? FIRST_PART) !== FIRST_PART ? null : endMs - nowMs
-    const result = typeof part === 'string' ? part : await this.#answer(server, request, part, { mayRepeat, leftMs })
+    const leftMs = this.#wasBusy && (cursor ?? FIRST_PART) !== FIRST_PART ? null : endMs - performance.now()
+    const result = typeof part === 'string' ? part : await this.#answer(server, request, part, leftMs)
     if (typeof result === 'string') await this.stop()
     if (result === 'again') return await this.serve(request, version, cursor, endMs)
     if (result === 'broken' && wasListening) return await this.serve(request, version, cursor)
@@ -209,10 +207,6 @@ export class ReadServer {
     if (performance.now() < this.#portsDueMs) return
     this.#portDoubt ??= this.#server?.findPortDoubt() ?? null
     this.#portsDueMs = performance.now() + PORTS_MS
-  }
-
-  get #repeatMs(): number {
-    return REPEAT_SHARE * this.options.timeout * 1000
   }
 
   #isDisposable(path: string): boolean {
@@ -298,7 +292,7 @@ export class ReadServer {
     server: WebServer,
     request: HttpRequest,
     part: Part,
-    { mayRepeat, leftMs }: { mayRepeat: boolean; leftMs: number | null }
+    leftMs: number | null
   ): Promise<Buffer | Miss | 'again'> {
     const [response, header] = [withReadValidators(part.response, this.#copy), part.header]
     const { facts, verdict } = await this.#judge(server, request, part, leftMs)
@@ -311,20 +305,9 @@ export class ReadServer {
       console.error(`[adapter] A download is refused: ${text}`)
       return ownResponse(502, text, encodeNames(WROTE, verdict.written))
     }
-    // The cookies of a failure say nothing about those of the program's pages.
-    const isServed = !response.isCut && response.status < 500
     // Given an answer, the node takes no ledger for a method without a page.
     const mayAnswer = verdict.needsLedger && verdict.isInDoubt && !WITHOUT_PAGE.includes(request.method)
-    if (mayAnswer) {
-      // A read that gets no ledger loses its replaced ids, so a cookie that is merely renewed must not count as one.
-      const findReplaced = () => this.#cookies.findReplaced(request, response)
-      if (mayRepeat && isServed && !facts.isBusy && findReplaced().length > 0) {
-        await this.#cookies.learn(request, response, (each) => this.#repeat(server, each))
-        // The repetition has written again, which must not pass for the write of a timer.
-        if (this.#server !== null) await this.#observe(server)
-      }
-      return toMessage(response, request, [...encodeAnsweredWrite(verdict.written, findReplaced()), SAVES_LATE])
-    }
+    if (mayAnswer) return toMessage(response, request, [...encodeAnsweredWrite(verdict.written), SAVES_LATE])
     if (verdict.needsLedger)
       return ownResponse(405, NEEDS_LEDGER, WRITES, encodeNames(WROTE, verdict.written), SAVES_LATE)
     const news = verdict.droppedBy.filter((entry) => this.#isNews(entry))
@@ -332,25 +315,13 @@ export class ReadServer {
     for (const entry of news) console.error(`[adapter] A read's write is thrown away, because of ${entry}`)
     if (header !== null) marks.push(header)
     // A ledger for a new cookie would fail at what the page writes beside the code.
-    else if (!facts.isExcepted && facts.stray === null && isServed) {
-      const hasNewCookie = () => this.#cookies.find(request, response).length > 0
-      if (mayRepeat && hasNewCookie())
-        await this.#cookies.learn(request, response, (each) => this.#repeat(server, each))
-      if (hasNewCookie()) marks.push(encodeNewCookie(this.#cookies.findReplaced(request, response)))
-    }
+    const mayTakeLedger = header === null && !facts.isExcepted && facts.stray === null && !response.isCut
+    if (mayTakeLedger && response.status < 500 && setsFirstCookie(request, response)) marks.push(NEW_COOKIE)
     return toMessage(response, request, marks)
   }
 
   #isNews(topic: string): boolean {
     return this.#reported.size < this.#reported.add(topic).size
-  }
-
-  async #repeat(server: WebServer, request: HttpRequest): Promise<Received | null> {
-    this.#mayLoseSave = false
-    this.#cleanAtMs = null
-    const response = server.address ? await exchange(server.address, request, this.#repeatMs) : 'broken'
-    await (typeof response === 'string' ? this.stop() : server.settle(SETTLE_MS))
-    return typeof response === 'string' ? null : response
   }
 
   /** Discards what the last read has written and catches up with the state, by a refresh or by stopping the server. */

@@ -5,17 +5,11 @@
 import type { FileChanges } from '../changes.ts'
 import { failLedger } from '../program.ts'
 import { CANNOT_UNDO, retries } from '../undo-request.ts'
-import type { LateWrites } from './late-writes.ts'
-import type { HttpRequest } from './message.ts'
 import type { WebServer } from './server.ts'
 
 export interface Run {
-  /** True if no earlier write may pass for one of this request. */
-  needsExactStart(request: HttpRequest): boolean
   /** Hears of the real time that a start or a request has taken. */
   noteDuration(kind: 'startMs' | 'requestMs', ms: number): void
-  /** Is called once the server is quiet. */
-  noteResponse(request: HttpRequest, status: number, beganNs: bigint): void
   /** Ends the server once it has saved. */
   stop(server: WebServer): Promise<void>
   /** Deals with a request that has failed. @param kill ends the server */
@@ -24,11 +18,9 @@ export interface Run {
   endLedger(finish: () => Promise<void>): Promise<void>
 }
 
-export const runOnNode = (late: LateWrites, changes: FileChanges): Run => ({
-  needsExactStart: (request) => !retries.areOffered || late.dependsOn(request),
+export const runOnNode = (stop: Run['stop'], changes: FileChanges): Run => ({
   noteDuration: () => {},
-  noteResponse: (request, status, beganNs) => late.noteResponse(request, status, beganNs),
-  stop: (server) => late.stop(server),
+  stop,
   // The server's memory cannot be rolled back, so all nodes execute the ledger again even if no file has changed.
   async fail(failure, beganNs, kill) {
     await kill()

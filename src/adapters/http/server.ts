@@ -334,6 +334,14 @@ export class WebServer {
     return this.pids().some(isAlive)
   }
 
+  /** True if it is alive, and still has its place for requests open. */
+  get isServing(): boolean {
+    const { address } = this
+    if (address === null || !this.isAlive) return false
+    if ('path' in address) return !this.hasEnded && existsSync(address.path)
+    return findTcpListeners(this.pids()).some(({ port }) => port === address.port)
+  }
+
   terminate(): void {
     for (const pid of this.pids()) signalQuietly(pid, 'SIGTERM')
   }

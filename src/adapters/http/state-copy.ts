@@ -12,7 +12,7 @@
  */
 import * as fs from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { TIMES_FILE } from '../../base/model/times-file.ts'
+import { isAdapterRecord } from '../../base/model/times-file.ts'
 import { isMadeByReading, isReaderTable } from '../changes.ts'
 import { blocksBetween, copyBlocks, findDifferingBlocks, readBlock, withFile } from '../file-blocks.ts'
 import { type Entries, findWritten, listEntries } from '../files.ts'
@@ -86,7 +86,7 @@ export class StateCopy {
   look(known: ChangedBlocks = []): void {
     const [now, blocksOf] = [listEntries(this.stateDir), new Map(known)]
     for (const paths of [now, blocksOf])
-      for (const path of paths.keys()) if (path === TIMES_FILE || this.isHidden(path)) paths.delete(path)
+      for (const path of paths.keys()) if (isAdapterRecord(path) || this.isHidden(path)) paths.delete(path)
     for (const path of new Set([...findWritten(this.agreed, now), ...blocksOf.keys()])) {
       const blocks = blocksOf.get(path)
       this.#noteStale(path, blocks?.concat(blocksBetween(this.agreed.get(path)?.size ?? 0, now.get(path)?.size ?? 0)))

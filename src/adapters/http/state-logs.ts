@@ -14,7 +14,7 @@
 
 import { listOpenFiles, type OpenFile } from '../machine.ts'
 import { whileStopped } from '../quiet.ts'
-import { holdsSpentJournal, removeSpentJournal } from '../rollback-journal.ts'
+import { holdsSpentJournal, isExclusive, removeSpentJournal } from '../rollback-journal.ts'
 import { canCheckpoint, checkpointInPlace, findDatabases, journalModeOf, readGeneration } from '../wal.ts'
 import { GENERATION_BYTES } from '../wal-index.ts'
 
@@ -44,25 +44,32 @@ export class StateLogs {
   }
 
   /**
-   * Checkpoints all logs while these processes are paused. Returns false, and changes nothing, if their locks forbid
-   * it.
+   * Checkpoints all logs while these processes are paused. Returns the database whose locks forbid it, and then changes
+   * nothing.
+   *
+   * @param hasAgreedBytes the server's random bytes are agreed. A database that it has locked for good is then left alone.
    */
-  async checkpointUnder(pids: () => number[]): Promise<boolean> {
+  async checkpointUnder(pids: () => number[], hasAgreedBytes = false): Promise<string | null> {
     this.#findDatabases()
-    if (this.#databases.length === 0 && this.#journaled.length === 0) return true
+    if (this.#databases.length === 0 && this.#journaled.length === 0) return null
     const stopped = pids()
     return await whileStopped(stopped, () => {
       const open = listOpenFiles(stopped)
-      if (open === null || !this.#databases.every((database) => canCheckpoint(open, database))) return false
-      if (this.#journaled.some((database) => holdsSpentJournal(open, database))) return false
-      this.#checkpointAll(open)
-      return true
+      if (open === null) return this.#databases[0] ?? this.#journaled[0] ?? null
+      const needsCheckpoint = (database: string) => !hasAgreedBytes || !isExclusive(open, database)
+      const databases = this.#databases.filter(needsCheckpoint)
+      const journaled = this.#journaled.filter(needsCheckpoint)
+      const locked =
+        databases.find((database) => !canCheckpoint(open, database)) ??
+        journaled.find((database) => holdsSpentJournal(open, database))
+      if (locked === undefined) this.#checkpointAll(open, databases, journaled)
+      return locked ?? null
     })
   }
 
-  #checkpointAll(open: OpenFile[]): void {
-    for (const database of this.#journaled) removeSpentJournal(database, open)
-    for (const database of this.#databases) {
+  #checkpointAll(open: OpenFile[], databases = this.#databases, journaled = this.#journaled): void {
+    for (const database of journaled) removeSpentJournal(database, open)
+    for (const database of databases) {
       if (readGeneration(database) !== this.#generation) checkpointInPlace(database, this.#generation)
     }
   }

@@ -5,22 +5,24 @@
  *
  * - The server starts with the first request that needs it, or in the trial of a deploy, and never for an idle ledger.
  * - Requests run one at a time, and each waits until the server is quiet: all its threads sleep (../quiet.ts).
- * - A request that gets no valid response has no effect. The server is killed, and the node executes the ledger again
- *   with that request answered by an error (../undo-request.ts).
- * - A ledger ends only after the server has saved and stopped (late-writes.ts), and SQLite's write-ahead logs are
- *   checkpointed (state-logs.ts). With `"shutdown": false` the server stays, and a later write gets a warning.
+ * - The server stays from ledger to ledger, unless it must be stopped for a save (staying.ts, late-writes.ts).
+ * - A request that gets no valid response is undone: the server is killed, and the node executes the ledger again with
+ *   that request answered by an error (../undo-request.ts). But a server that still serves is not killed if it remembers
+ *   earlier ledgers. The request then keeps its effect, as behind any proxy.
+ * - A ledger ends only after SQLite's write-ahead logs are checkpointed (state-logs.ts).
  *
  * A server may be dying of an earlier request, and drop the connection. A node with a new server would not see that. So
  * the request is undone and tried once more on a new server, and only a second failure gives 502.
  */
 
-import { rmSync } from 'node:fs'
+import { realpathSync, rmSync } from 'node:fs'
+import { HABITS_FILE } from '../../base/model/times-file.ts'
 import { marks } from '../../sdk/node/marks.ts'
 import { runningNow } from '../../sdk/node/running-clock.ts'
 import type { LedgerBudget } from '../budget.ts'
 import { FileChanges, fileClock, isReaderTable, nextFileTime } from '../changes.ts'
 import { LocalFiles } from '../local.ts'
-import { HAS_PROC } from '../machine.ts'
+import { HAS_PROC, listMappedPaths } from '../machine.ts'
 import { describeStray, Mirror } from '../mirror.ts'
 import { type AdapterOptions, MIRROR_FOLDER, START_FACTOR, wantsTimes } from '../options.ts'
 import { asStart, failLedger, markFailedStart, warnOperator } from '../program.ts'
@@ -30,15 +32,16 @@ import { world } from '../world.ts'
 import { withAgreedSource } from './connection.ts'
 import { exchange, ledgerHooks } from './exchange.ts'
 import { FileTimes, RECORD_WRITTEN } from './file-times.ts'
-import { LateWrites, STAYS_BUSY } from './late-writes.ts'
+import { LateWrites, mustSave, STAYS_BUSY } from './late-writes.ts'
 import { type HttpRequest, parseResponse } from './message.ts'
 import { NormalisedFiles } from './normalised-files.ts'
 import { ProfilingRun } from './profiling-run.ts'
-import { describeMiss, refuse, toMessage } from './responses.ts'
+import { describeMiss, ownResponse, refuse, toMessage } from './responses.ts'
 import { type Run, runOnNode } from './runs.ts'
 import { StartFailure, WebServer } from './server.ts'
 import { findFreePort } from './shared-loopback.ts'
 import { StateLogs } from './state-logs.ts'
+import { Staying } from './staying.ts'
 import { UPLOADS_CHANGED, UploadedBodies } from './uploaded-bodies.ts'
 import { withLedgerValidators } from './validators.ts'
 
@@ -46,8 +49,9 @@ import { withLedgerValidators } from './validators.ts'
 const HOLD_MS = 5
 /** A server that has stayed is stopped before a restart. Its timers of up to this length still run, as they may save. */
 const FAREWELL_MS = 5000
-const OVERDUE =
-  'Such a write can be lost, or make the nodes differ: remove "shutdown": false from "adapteroptions" of contract.json'
+/** After a timeout, the clocks go this far beyond it, which no node's timers have reached. */
+const TIMEOUT_MARGIN_MS = 1000
+const OVERDUE = 'Such a write can be lost, or make the nodes differ: `hp-p2p status` has the remedy'
 
 /** How a request has failed. `again` gives it a second try on a new server, and `start` holds for the rest of the ledger. */
 interface Failure {
@@ -64,6 +68,9 @@ function describeSilence(seconds: number, port: number | undefined): string {
 /** The node knows these words (src/contract/run/late-write-warning.ts). */
 const warnOfOverdue = (path: string, when: string): void => warnOperator(`the server wrote ${path} ${when}. ${OVERDUE}`)
 
+const warnOfStop = (cause: string): void =>
+  warnOperator(`the server is stopped at the end of a ledger and loses its memory, because ${cause}.`)
+
 export class LedgerServer {
   private readonly words: readonly string[]
   private readonly options: AdapterOptions
@@ -76,6 +83,7 @@ export class LedgerServer {
   readonly #local: LocalFiles
   readonly #uploads: UploadedBodies
   readonly #late: LateWrites
+  readonly #staying: Staying
   readonly #normalised: NormalisedFiles
   readonly #run: Run
   readonly #logs: StateLogs
@@ -92,6 +100,10 @@ export class LedgerServer {
   #restsSinceNs: bigint | null = null
   /** When the last start of the server began. */
   #beganNs = 0n
+  /** True if the server has run in an earlier ledger. */
+  #hasStayed = false
+  /** How many requests of this ledger have run out of time on a server that has stayed. */
+  #timeouts = 0
 
   constructor(words: readonly string[], options: AdapterOptions, stateDir: string, folder: string) {
     this.words = words
@@ -101,25 +113,28 @@ export class LedgerServer {
     this.#mirror = new Mirror(options, stateDir, MIRROR_FOLDER)
     this.#local = new LocalFiles(options, stateDir)
     this.#uploads = new UploadedBodies(options, stateDir)
-    this.#changes = new FileChanges(stateDir, (path) => this.#local.has(path) || this.#uploads.has(path))
+    this.#changes = new FileChanges(
+      stateDir,
+      (path) => this.#local.has(path) || this.#uploads.has(path) || path === HABITS_FILE
+    )
     this.#times = new FileTimes(stateDir, this.#changes.isIgnored, wantsTimes(options))
     this.#logs = new StateLogs(stateDir)
     // The server may be in the middle of a save, and must not replace a file between its copy and its link.
     const collect = async () =>
       this.#mirror.isChanged() && (await whileStopped(this.#server?.pids() ?? [], () => this.#collect()))
     this.#late = new LateWrites(options, this.#changes, collect)
+    this.#staying = new Staying(options, stateDir, this.#late)
     this.#normalised = new NormalisedFiles(stateDir)
     this.#run = options.survey
-      ? new ProfilingRun(options, {
+      ? new ProfilingRun({
           stateDir,
-          changes: this.#changes,
           mirror: this.#mirror,
           server: () => this.#server,
-          collect,
+          hasUnsaved: () => this.#staying.hasUnsaved,
           hold: (server) => this.#hold(server),
           shutDown: () => this.#shutDown()
         })
-      : runOnNode(this.#late, this.#changes)
+      : runOnNode((server) => this.#late.stop(server, !this.#staying.followsSave), this.#changes)
   }
 
   /** @throws Refusal as `refuse` does, if the request has had no effect */
@@ -146,6 +161,7 @@ export class LedgerServer {
 
   /** Starts the server without a request. Many servers migrate their data then, and one that cannot must fail its trial. */
   async prove(): Promise<void> {
+    this.#staying.forget()
     await this.#times.beginUncharged(this.isOnTrial)
     const server = this.#server ?? (await this.#start())
     if (typeof server === 'string') failLedger(server)
@@ -156,20 +172,23 @@ export class LedgerServer {
     this.#startFailure = null
     await this.#beginLedger()
     await this.#run.endLedger(async () => {
-      if (this.options.shutdown || this.#isForOneLedger) await this.#retire()
-      else if (this.#server !== null) {
-        await this.#hold(this.#server)
-        if (this.options.linger !== undefined) await world.pass(this.options.linger)
-        await this.#server.settle(this.options.timeout * 1000)
-        await this.#late.checkPort(this.#server)
-      }
+      // A server on trial ends too, so that its first write can be rehearsed.
+      const ends = this.#staying.stopsEachLedger || (this.isOnTrial && this.#staying.isWatching) || this.#isForOneLedger
+      if (ends) await this.#retire()
+      else if (this.#server !== null) await this.#keep(this.#server)
       this.#logs.advance(ledgerHash)
       await this.#rest()
     })
   }
 
-  async endIdleLedger(): Promise<void> {
+  async endIdleLedger(ledgerHash: string): Promise<void> {
     await this.#times.beginUncharged(this.isOnTrial)
+    if (this.#server !== null && this.#staying.isDueWhenIdle()) {
+      const sinceNs = this.#restsSinceNs ?? 0n
+      await this.#wake()
+      if (this.#changes.findSince(sinceNs) !== null) this.#logs.advance(ledgerHash)
+      return await this.#rest()
+    }
     this.#times.saveFirst()
     if (this.#server === null) this.#mirror.buildAhead()
     else this.#local.remove()
@@ -184,12 +203,39 @@ export class LedgerServer {
     await this.#times.beginLedger()
     await this.#wake(FAREWELL_MS)
     const beganNs = await nextFileTime()
+    const { isWatching } = this.#staying
+    const doubtful = isWatching ? await this.#staying.stopForRestart(this.#server) : null
     await this.#shutDown()
-    const path = this.#changes.findDataSince(beganNs)
+    const path = isWatching ? doubtful : this.#changes.findDataSince(beganNs)
     if (path?.endsWith('/') === false) warnOfOverdue(path, 'when it was stopped')
+    this.#staying.endLedger(true)
     await this.#checkpointLogs()
     this.#local.remove()
     this.#times.save([], await this.#removeLocks())
+  }
+
+  /** True if to undo this ledger would lose what earlier ones have left in the server's memory. */
+  get #hasPast(): boolean {
+    return (this.#server !== null && this.#hasStayed) || this.#staying.followsSave
+  }
+
+  /** Ends the requests of a server that should stay. */
+  async #keep(server: WebServer): Promise<void> {
+    await this.#hold(server)
+    if (!(await this.#staying.awaitSaves(server, !this.#hasPast))) {
+      warnOfStop('it saves only when it is stopped, or minutes after its response')
+      return await this.#retire()
+    }
+    await server.settle(this.options.timeout * 1000)
+    await this.#late.checkPort(server)
+    // The node cannot see later writes to a mapping, and would kill the server before it has saved.
+    const prefix = `${realpathSync(this.stateDir)}/`
+    const mapped = listMappedPaths(server.pids(), 'now').find(
+      (path) => path.startsWith(prefix) && !path.endsWith('-shm')
+    )
+    if (mapped === undefined) return
+    warnOfStop(`it keeps ${mapped.slice(prefix.length)} mapped for writing`)
+    await this.#retire()
   }
 
   async #try(request: HttpRequest, user: string, budget: LedgerBudget): Promise<Buffer | Failure> {
@@ -201,7 +247,7 @@ export class LedgerServer {
     if (typeof server === 'string') return await this.#fail({ kind: 'start', status: 503, text: server }, this.#beganNs)
     const hasChangedUploads = this.#uploads.watch()
     const hasWrittenRecord = this.#times.watchRecord()
-    const isExact = this.#run.needsExactStart(request)
+    const isExact = !retries.areOffered || mustSave(request, this.options)
     // A timer that is due now saves for an earlier request.
     if (isExact) world.catchUp()
     const beganNs = isExact || this.#times.areKept ? await nextFileTime() : fileClock()
@@ -213,24 +259,48 @@ export class LedgerServer {
       ? await exchange(withAgreedSource(server.address), request, timeout * 1000, ledgerHooks(server))
       : 'broken'
     const result = typeof got === 'string' ? got : toMessage(withLedgerValidators(got, this.#times.areKept), request)
+    const isClean = () => this.#collect() === null && !hasChangedUploads() && !hasWrittenRecord()
+    const keepEffect = (status: number, text: string, isLate = false) => {
+      console.error(`[adapter] ${text}`)
+      if (isLate) budget.noteTimeout(user)
+      return ownResponse(status, `${text}; the request may have had an effect`)
+    }
     if (typeof result === 'string') {
       // The server may have been dying of an earlier request, which a node that has just started it would not see.
       const kind = result === 'broken' && isKept ? 'again' : result === 'time' ? 'time' : 'other'
       const [status, text] = describeMiss(result, timeout)
+      if (result !== 'unread' && (await this.#survives(server, result === 'time')) && isClean())
+        return keepEffect(status, text, result === 'time')
       return await this.#fail({ kind, status, text }, beganNs)
     }
     this.#run.noteDuration('requestMs', runningNow() - beganMs)
     // The server is about to be stopped, which would cut its work off.
-    if (!(await server.settle(endMs - runningNow())) && this.options.shutdown)
+    if (!(await server.settle(endMs - runningNow())) && this.#staying.stopsEachLedger)
       return await this.#fail({ kind: 'time', status: 504, text: STAYS_BUSY }, beganNs)
     const stray = this.#collect()
     if (stray !== null) return await this.#fail({ kind: 'other', status: 502, text: describeStray(stray) }, beganNs)
     if (hasChangedUploads()) return await this.#fail({ kind: 'other', status: 502, text: UPLOADS_CHANGED }, beganNs)
     if (hasWrittenRecord()) return await this.#fail({ kind: 'other', status: 502, text: RECORD_WRITTEN }, beganNs)
     const refusal = budget.book(user, result)
+    if (refusal !== null && this.#hasPast) return keepEffect(502, 'the response is too large for its ledger')
     if (refusal !== null) return await this.#fail({ kind: 'other', status: 503, text: refusal }, beganNs)
-    this.#run.noteResponse(request, parseResponse(result).status, beganNs)
+    const response = parseResponse(result)
+    let hasWritten: boolean | undefined
+    const isSaved = () => (hasWritten ??= this.#changes.findDataSince(beganNs) !== null)
+    this.#late.noteResponse(request, response.status, beganNs, isSaved)
+    this.#staying.noteResponse(request, response, isSaved)
     return result
+  }
+
+  /** True if the server has a past, and can go on after a request without a valid response. */
+  async #survives(server: WebServer, isTimeout: boolean): Promise<boolean> {
+    if (!this.#hasPast) return false
+    const limitMs = this.options.timeout * 1000
+    world.endRequest()
+    if (!(await server.settle(isTimeout ? 0 : limitMs))) return false
+    // It is chance how far the timers have come.
+    if (isTimeout) world.catchUp(++this.#timeouts * (limitMs + TIMEOUT_MARGIN_MS))
+    return server.isServing
   }
 
   /** Kills the server and has the request undone. */
@@ -258,6 +328,8 @@ export class LedgerServer {
       freePort: this.options.announce ? await findFreePort(this.words) : undefined
     })
     this.#server = server
+    this.#hasStayed = false
+    this.#staying.noteStart()
     try {
       if (!(await server.waitForStart(this.options.timeout * 1000)))
         throw new StartFailure(describeSilence(seconds, this.options.port))
@@ -284,6 +356,7 @@ export class LedgerServer {
   /** Further calls in a ledger do nothing. */
   async #beginLedger(): Promise<void> {
     await this.#times.beginUncharged(this.isOnTrial)
+    this.#staying.beginLedger()
     await this.#wake()
   }
 
@@ -298,7 +371,9 @@ export class LedgerServer {
     world.catchUp(beyondMs)
     this.#collect()
     const path = this.#changes.findDataSince(sinceNs, this.#normalised.listUnwritten())
-    if (path !== null) warnOfOverdue(path, 'after the ledger of its last request had ended')
+    if (path === null) return
+    if (!this.#staying.isWatching) warnOfOverdue(path, 'after the ledger of its last request had ended')
+    else if (!path.endsWith('/')) this.#staying.noteOverdue()
   }
 
   /** Gives the state its agreed form. Any write from now on is overdue. */
@@ -308,10 +383,13 @@ export class LedgerServer {
     if (stray !== null) warnOfOverdue(stray, 'beside its code')
     await this.#checkpointLogs()
     this.#local.remove()
+    this.#staying.endLedger(this.#server !== null)
     const entries = await this.#removeLocks()
     this.#times.save(this.#server?.pids() ?? [], entries)
     this.#times.endLedger()
     this.#late.endLedger()
+    this.#hasStayed = true
+    this.#timeouts = 0
     if (this.#server !== null) this.#normalised.expect(entries)
     this.#restsSinceNs = fileClock() + 1n
   }
@@ -350,10 +428,14 @@ export class LedgerServer {
     this.#collect()
   }
 
-  /** A server that is in the middle of a transaction, or has locked its database for good, must stop for the checkpoint. */
+  /** A server that is in the middle of a transaction must stop for the checkpoint. */
   async #checkpointLogs(): Promise<void> {
-    if (await this.#logs.checkpointUnder(() => this.#server?.pids() ?? [])) return
-    await this.#shutDown()
+    const locked = await this.#logs.checkpointUnder(() => this.#server?.pids() ?? [], world.isLogical)
+    if (locked === null) return
+    if (this.#server !== null) {
+      warnOfStop(`the log of ${locked.slice(this.stateDir.length + 1)} is locked, or has grown beyond 4,062 pages`)
+      await this.#retire()
+    }
     this.#logs.checkpoint()
   }
 }

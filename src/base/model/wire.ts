@@ -80,6 +80,8 @@ const RULES_OF_HISTORY = {
   httpRefusals: 11,
   /** The http adapter's sandbox has remote addresses from which to call the server. */
   remoteAddresses: 11,
+  /** An adapted server stays from ledger to ledger, and an execution may be undone for a rehearsal of its stop. */
+  stayingServers: 11,
   /** The config may hold `patchSalt`. */
   hiddenPatch: 11
 } as const

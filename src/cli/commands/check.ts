@@ -14,7 +14,6 @@ import { describeStaleRead } from '../../users/reads/service/stale-read.ts'
 import { nameEntropy } from '../debug/check/adapters/entropy.ts'
 import type { SettingsReport } from '../debug/check/adapters/find-settings.ts'
 import type { Need, Settings } from '../debug/check/adapters/needs.ts'
-import type { SpeedUp } from '../debug/check/adapters/speed-ups.ts'
 import { describeCoverage, describeFailedInputs, isAllRefused } from '../debug/check/coverage.ts'
 import { describeLeak } from '../debug/check/describe-leak.ts'
 import {
@@ -104,14 +103,8 @@ function shorten(line: string): string {
 const formatPairs = (keys: object): string[] =>
   Object.entries(keys).map(([key, value]) => `  "${key}": ${JSON.stringify(value)}`)
 
-const formatSpeedUp = ({ options, gain, reliesOn }: SpeedUp): string[] => [
-  formatPairs(options).join(',').replaceAll(',  ', ', '),
-  `    gain: ${gain.of} took ${gain.afterMs} ms instead of ${gain.beforeMs} ms`,
-  `    right only if, for all requests, ${reliesOn}`
-]
-
 function formatReport(report: Report, binsettings: unknown): string[] {
-  const { needs = [], settings = {}, speedUps = [], okWithSettings = report.ok, exectimeout, written } = report
+  const { needs = [], settings = {}, okWithSettings = report.ok, exectimeout, written } = report
   const runs = formatRuns({ ...report, ok: okWithSettings }, binsettings)
   const lines = needs.flatMap(({ problem, remedy }) => [problem, `  remedy: ${remedy}`])
   const pairs = formatPairs(settings)
@@ -122,13 +115,8 @@ function formatReport(report: Report, binsettings: unknown): string[] {
     lines.push(
       `its network needs more time for an execution: give \`dev\` and \`new\` the option --exectimeout ${exectimeout}`
     )
-  if (speedUps.length > 0)
-    lines.push(
-      'these "adapteroptions" are quicker, and gave the same answers and state for these inputs:',
-      ...speedUps.flatMap(formatSpeedUp)
-    )
   if (written !== undefined) return [...lines, `wrote these settings into ${written}`]
-  if (okWithSettings && pairs.length + speedUps.length > 0)
+  if (okWithSettings && pairs.length > 0)
     lines.push('in a project, `hp-p2p check . --write` puts all these settings into its contract.json')
   if (pairs.length > 0)
     lines.push('it needs these keys in contract.json, in place of those that it has:', '{', pairs.join(',\n'), '}')
@@ -265,10 +253,9 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
   ).finally(() => shown.end())
   const isEmpty = report.ok && isAllRefused(report)
   const isMostlyFailed = listFailedInputs(report, settings).length > 0
-  const { settings: needed = {}, speedUps = [] } = report
-  const quicker = Object.assign({}, ...speedUps.map((each) => each.options))
+  const { settings: needed = {} } = report
   const isProven = report.okWithSettings && !isAllRefused(report) && !isMostlyFailed
-  if (options.write && isProven && (await writeSettings(file, needed, quicker)))
+  if (options.write && isProven && (await writeSettings(file, needed)))
     Object.assign(report, { ok: true, written: file })
   const failing = { ok: false, ...(isMostlyFailed && { okWithSettings: false }) }
   if (options.json) printValue(isEmpty || isMostlyFailed ? { ...report, ...failing } : report)

@@ -11,7 +11,7 @@
 import { readdir, realpath, stat } from 'node:fs/promises'
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import { findCoveredData } from '../../adapters/local.ts'
-import { type AdapterName, checkSessions, describeIdleOptions } from '../../adapters/options.ts'
+import { type AdapterName, describeIdleOptions } from '../../adapters/options.ts'
 import { checkLibraries } from '../../base/compat/old-libraries.ts'
 import { exists, ifThere, isFile, makeDirs, statOrNull } from '../../base/util/files.ts'
 import { listSome } from '../../base/util/format.ts'
@@ -31,7 +31,6 @@ import {
 import { CliError } from '../errors.ts'
 import { ONE_TIME_USERS } from '../operator/signed-only.ts'
 import { printNote } from '../terminal/output.ts'
-import { adviseOnSpeed } from './adapters/advice.ts'
 import { withBytecode } from './adapters/bytecode.ts'
 import { isAdapter } from './adapters/choice.ts'
 import { markFolders, withEmptyFolders } from './adapters/data.ts'
@@ -245,10 +244,7 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
     ...(local.length > 0 && { local })
   }
   const adapter = isAdapter(choice) ? { name: choice, options: adapterOptions } : null
-  const unclear = choice === 'http' ? checkSessions(adapterOptions) : null
-  if (unclear !== null) throw new CliError(`in "adapteroptions" of contract.json, ${unclear}`)
   notes.push(...describeIdleOptions(adapter?.name ?? null, { ...json.adapteroptions, ...(adapter && { data }) }))
-  if (options.changes === undefined) notes.push(...adviseOnSpeed(choice, adapterOptions))
   refuseOwnVariables(json.env ?? [], adapter?.name)
   if (json.env?.length && options.target) notes.push('every operator and every peer can read "env" of contract.json')
   const included = await findIncluded(output, json.include ?? [])

@@ -7,6 +7,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { ASKS_FOR_DISK } from '../../base/model/close-watch.ts'
+import { findServerMemory, type ServerMemory } from '../../base/model/server-memory.ts'
 import { setActiveTimeout } from '../../base/util/active-clock.ts'
 import { specOf } from '../fdlist/run.ts'
 import { adapterOf } from '../run/agreed-world.ts'
@@ -20,7 +21,7 @@ import { ResidentProcess } from './process.ts'
 import { asShutdown, DONE } from './supervised.ts'
 
 /** An adapter gets this long to shut its server down gracefully. */
-const SHUTDOWN_MS = 6000
+const SHUTDOWN_MS = 15_000
 
 /** A process, and what it was started with. */
 interface Kept {
@@ -43,12 +44,15 @@ type KeptState = 'current' | 'outdated' | 'invalid'
 
 export class ProcessKeeper {
   #kept: Kept | null = null
+  /** What the last adapter has said of its server. It outlasts a kill, until the next start has reported the loss. */
+  #memory: ServerMemory = 'none'
   /** The program whose adapter has asked to keep its copy of the state on the disk. */
   #onDisk: Pick<StartSpec, 'programHash'> | null = null
 
   /** Returns the kept process if it may serve this execution, and otherwise a new one. */
   async obtain(context: RunContext): Promise<ResidentProcess> {
     const kept = this.#kept
+    const cause = this.#memory === 'none' ? null : describeRestart(kept, context)
     if (kept !== null) {
       const { process } = kept
       const state = this.#stateOf(kept, context)
@@ -57,10 +61,24 @@ export class ProcessKeeper {
         if (context.options.intercept !== undefined) process.resetCpuTime()
         return process
       }
-      if (state === 'outdated' && process.hasMarks) await shutDownAdapter(process, kept.spec, context)
+      if (state === 'outdated' && process.hasMarks) {
+        await shutDownAdapter(process, kept.spec, context)
+        this.noteMemory(process)
+      }
     }
+    if (cause !== null && (this.#memory === 'logins' || this.#memory === 'unsaved'))
+      context.tools.lostMemory.note(cause, context.execution.seq, context.spec.programHash)
+    this.#memory = 'none'
     await this.stop()
     return await this.#start(context)
+  }
+
+  get serverMemory(): ServerMemory {
+    return this.#kept === null ? 'none' : this.#memory
+  }
+
+  noteMemory({ logs }: ResidentProcess): void {
+    this.#memory = findServerMemory(logs[1].tail) ?? this.#memory
   }
 
   /** An adapter asks on stderr to have its copy of the state on the disk. The next process gets that. */
@@ -111,6 +129,17 @@ function periodFor({ execution, options }: RunContext): number {
   return periodOf(execution.timeMs, lifetimeOf(execution.config, adapterOf(execution.program ?? options)))
 }
 
+/** Returns null for a deploy, whose operator expects it. */
+function describeRestart(kept: Kept | null, context: RunContext): string | null {
+  const { execution, spec } = context
+  if (execution.undone?.length) return 'a request had to be undone: `hp-p2p logs` has its error'
+  if (kept !== null && kept.spec.programHash !== spec.programHash) return null
+  if (kept === null || !execution.continues) return 'an execution has failed, or its result was not agreed'
+  if (execution.renews) return 'a node has stopped, started, made a backup or got another result'
+  if (kept.period !== periodFor(context)) return 'all nodes restart it at midnight UTC'
+  return 'it was near its limit for memory or /tmp, or its limits have changed'
+}
+
 function continueLogs(process: ResidentProcess, { tools }: RunContext): void {
   process.logs[0].continueIn(tools.stdout.open())
   process.logs[1].continueIn(tools.stderr.open())
@@ -142,5 +171,5 @@ export function passWarnings(
   { tools, execution }: RunContext
 ): void {
   tools.adapterWarnings.pass(logs[1].tail, logs[0].tail, execution.seq)
-  tools.lateWriteWarning.take(logs[1].tail, execution.seq, programHash)
+  for (const note of [tools.lateWriteWarning, tools.lostMemory]) note.take(logs[1].tail, execution.seq, programHash)
 }

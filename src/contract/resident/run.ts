@@ -10,6 +10,7 @@
  */
 
 import { Writable } from 'node:stream'
+import type { ServerMemory } from '../../base/model/server-memory.ts'
 import type { WrittenFile } from '../../base/system/file-writes.ts'
 import { checkExit } from '../fdlist/run.ts'
 import type { Exit } from '../process/start.ts'
@@ -55,9 +56,14 @@ export class ResidentInterface {
       clock?.finish()
       supervisor.settleLogs(process.logs, exit)
       if (process.isAdapter) passAdapterLog(process, context)
+      if (process.isAdapter) this.#keeper.noteMemory(process)
       this.#keeper.noteDiskRequest(process, spec)
       if (!last.isDone || supervisor.failure !== null || !shouldKeep(context)) await this.stop()
     }
+  }
+
+  get serverMemory(): ServerMemory {
+    return this.#keeper.serverMemory
   }
 
   /** Kills the program, if it runs. No execution may be in progress. */

@@ -50,7 +50,8 @@ export function createRunTools(options: RunnerOptions) {
   const ofAdapters = {
     adapterWarnings: new AdapterWarnings(log),
     lateWriteWarning: new LateWriteWarning(dir, log),
-    lostWrites: new LateWriteWarning(dir, log, 'lost-write')
+    lostWrites: new LateWriteWarning(dir, log, 'lost-write'),
+    lostMemory: new LateWriteWarning(dir, log, 'lost-memory')
   }
   return { ...shared, sandbox, starter, outputs: new OutputFiles(files, libc), stdout, stderr, times, ...ofAdapters }
 }

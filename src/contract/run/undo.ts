@@ -5,12 +5,15 @@
  */
 
 import type { PublicKey } from '../../base/model/index.ts'
+import { WIRE, wireOf } from '../../base/model/wire.ts'
 import type { Execution, ExecutionOutcome, UndoneRequest } from '../types.ts'
 
 /** An execution that the network has already agreed on is not timed, so only this bounds its runs. */
 const UNDONE_MAX = 4096
 /** An adapter first retries a request on a new server, and then rejects it. */
 const PER_REQUEST_MAX = 2
+/** The http adapter may also rehearse its server's stop, and probe its timers. */
+const PER_REQUEST_WITH_REHEARSAL_MAX = 4
 
 /**
  * A request that is undone here costs the others no further ledger. When the runs have taken the time of a ledger, the
@@ -25,15 +28,20 @@ export async function executeUndoing(
 ): Promise<ExecutionOutcome> {
   const undone: UndoneRequest[] = []
   const wasted = new Map<PublicKey, number>()
+  const mayRehearse = execution.config !== undefined && wireOf(execution.config) >= WIRE.stayingServers
+  const timesMax = mayRehearse ? PER_REQUEST_WITH_REHEARSAL_MAX : PER_REQUEST_MAX
   let spentMs = 0
+  let freeMs = 0
   for (let outcome = await execute(execution); ;) {
     const { undo, report, durationMs, nplMessages } = outcome
     const { user, index = 0 } = report?.suspect ?? {}
     // The other nodes must not hear a second run on the party line.
     if (undo === undefined || user === undefined || nplMessages > 0) return withCosts(outcome, wasted, spentMs)
     const times = undone.filter((each) => each.user === user && each.index === index).length
-    const hasTime = execution.isUntimed === true || spentMs + durationMs < undo.limitMs
-    if (!hasTime || times >= PER_REQUEST_MAX || undone.length >= UNDONE_MAX || !(await rollBack()))
+    // A rehearsal takes a server's start and its stop, however slow those are.
+    if (mayRehearse && undone.length === 0) freeMs = durationMs
+    const hasTime = execution.isUntimed === true || spentMs + durationMs < undo.limitMs + freeMs
+    if (!hasTime || times >= timesMax || undone.length >= UNDONE_MAX || !(await rollBack()))
       return withCosts(outcome, wasted, spentMs)
     spentMs += durationMs
     wasted.set(user, (wasted.get(user) ?? 0) + durationMs)

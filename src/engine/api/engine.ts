@@ -69,6 +69,8 @@ export interface Engine {
   submitHotPocketInput(input: HotPocketInput, onStatus: (status: InputStatus) => void): boolean
   /** Starts the next ledger now, even without inputs. A receipt needs it, because its certificate proves the result. */
   requestLedger(): void
+  /** Has all nodes stop the adapted server in a ledger, so that it saves, and waits some seconds for that. It loses its memory. */
+  saveServer(): Promise<void>
 
   // Read the state. Reads need no ledger, and no ledger waits for them.
 

@@ -151,7 +151,16 @@ export interface EngineObserver {
 
 export type ContractStatus = Pick<
   ContractRunner,
-  'sandbox' | 'probeSandbox' | 'capabilities' | 'diskBytes' | 'lacksWorld' | 'worldLack' | 'lateWrite' | 'lostWrite'
+  | 'sandbox'
+  | 'probeSandbox'
+  | 'capabilities'
+  | 'diskBytes'
+  | 'lacksWorld'
+  | 'worldLack'
+  | 'lateWrite'
+  | 'lostWrite'
+  | 'lostMemory'
+  | 'serverMemory'
 >
 
 export interface PartyLineStatus {

@@ -116,6 +116,17 @@ export class PendingInputs {
     return this.#closedReason !== null
   }
 
+  /** Lets the node add an input of its own while it stops. */
+  evenIfClosed<Result>(add: () => Result): Result {
+    const reason = this.#closedReason
+    this.#closedReason = null
+    try {
+      return add()
+    } finally {
+      this.#closedReason = reason
+    }
+  }
+
   /** Refuses all further inputs with this reason. */
   close(reason: string): void {
     this.#closedReason = reason

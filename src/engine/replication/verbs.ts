@@ -6,7 +6,7 @@ import { holdingsOf } from '../peers/holdings.ts'
 import type { Parts } from './assemble.ts'
 import { learnSettlement } from './execution/fast-forward.ts'
 import { diffWithPeer } from './fetch/state-copy.ts'
-import { drainInputs } from './inputs/drain.ts'
+import { drainInputs, saveServer } from './inputs/drain.ts'
 import { findNonVotingReasons } from './own-non-voting-reasons.ts'
 import { isHeldByLostVotes } from './recovery/forget-votes.ts'
 
@@ -23,6 +23,7 @@ export function createEngine(parts: Parts): Engine {
     },
     submitHotPocketInput: ({ sender, container, signature, limits }, onStatus) =>
       users.signed.submit(sender, container, signature, limits, onStatus),
+    saveServer: () => saveServer(parts),
     requestLedger: () => driver.inputsWaiting(),
 
     leaseState: (needed, signal, isLong) => leases.lease(needed, signal, isLong),

@@ -7,6 +7,7 @@
  *
  * That node therefore submits a special signed batch, and every node restarts the server in the ledger that runs it.
  * Logs and the wire call this a "coordinated restart". See protocols/agreed-world.md.
+ * A node also asks when it wants the server to save, as before a clean stop.
  * - Only nodes can ask, because the batch is signed with a key derived from a recent ledger's secret.
  * - The decision depends only on the ledgers, so all nodes, and later replays, restart at the same ledger.
  * - At most six restarts happen per minute of ledger time. A further request waits for the next minute.
@@ -24,8 +25,11 @@ import type { ContractRunner } from '../../contract/index.ts'
 import { type LedgerStore, orNull } from '../../storage/ledger/index.ts'
 
 const KEY_DOMAIN = 'hp-p2p/common-start/1'
-const MESSAGE = /^hp-p2p common start (\d{16})$/
-const messageOf = (seq: number): Buffer => Buffer.from(`hp-p2p common start ${String(seq).padStart(16, '0')}`)
+/** `single` restarts nothing. The only validator has restarted its server already, and tells that to a replay. */
+type Kind = 'common' | 'single'
+const MESSAGE = /^hp-p2p (common|single) start (\d{16})$/
+const messageOf = (seq: number, kind: Kind = 'common'): Buffer =>
+  Buffer.from(`hp-p2p ${kind} start ${String(seq).padStart(16, '0')}`)
 const MESSAGE_AT = REQUEST_BATCH.headBytes + REQUEST_BATCH.lengthBytes
 const BATCH_BYTES = MESSAGE_AT + messageOf(0).length
 export const ASK_LIFE_MS = 60_000
@@ -48,7 +52,7 @@ interface Intake {
     signature: Uint8Array
     origin: string
   }): { status: 'refused'; reason: string } | { status: 'queued' | 'taken' | 'expired' | 'unknown'; id: Hash }
-  statusOf(id: Hash, expiryMs: number): { status: string }
+  statusOf(id: Hash, expiryMs: number): { status: string; seq?: number }
 }
 
 export interface CoordinatedRestartOptions {
@@ -56,6 +60,7 @@ export interface CoordinatedRestartOptions {
   runner: Pick<ContractRunner, 'needsCoordinatedRestart'>
   ledgers: Pick<LedgerStore, 'header' | 'tip'>
   users: { batches: Intake }
+  pending?: { evenIfClosed<Result>(add: () => Result): Result }
   signal: AbortSignal
   log: Logger
 }
@@ -89,8 +94,7 @@ export class StartRequests {
       this.#minute = minute
       this.#starts = 0
     }
-    for (const input of workOf(ledger))
-      this.#isWaiting ||= input.content.length === BATCH_BYTES && (await this.#isRestartRequest(input, seq))
+    this.#isWaiting ||= (await this.findRequests(ledger)).includes('common')
     const isDue = this.#isWaiting && this.#starts < STARTS_PER_MINUTE
     if (isDue) {
       this.#isWaiting = false
@@ -100,13 +104,22 @@ export class StartRequests {
     return isDue
   }
 
-  async #isRestartRequest({ kind, user, content }: LedgerInput, ledgerSeq: number): Promise<boolean> {
-    const seq = MESSAGE.exec(Buffer.from(content.subarray(MESSAGE_AT)).toString('latin1'))?.[1]
-    if (kind !== 'batch' || seq === undefined || Number(seq) >= ledgerSeq) return false
+  async findRequests(ledger: Ledger): Promise<string[]> {
+    const kinds: string[] = []
+    for (const input of workOf(ledger)) {
+      const kind = input.content.length === BATCH_BYTES ? await this.#kindOf(input, ledger.header.seq) : undefined
+      if (kind !== undefined) kinds.push(kind)
+    }
+    return kinds
+  }
+
+  async #kindOf({ kind, user, content }: LedgerInput, ledgerSeq: number): Promise<string | undefined> {
+    const [, word, seq] = MESSAGE.exec(Buffer.from(content.subarray(MESSAGE_AT)).toString('latin1')) ?? []
+    if (kind !== 'batch' || seq === undefined || Number(seq) >= ledgerSeq) return undefined
     const header = await this.headerOf(Number(seq))
     // A former operator still knows the old secrets, so a secret serves only for a short time.
-    if (header === null || decodeRequestBatch(content).expiryMs > header.timeMs + ASK_LIFE_MS) return false
-    return keysOf(header)?.publicKey === user
+    if (header === null || decodeRequestBatch(content).expiryMs > header.timeMs + ASK_LIFE_MS) return undefined
+    return keysOf(header)?.publicKey === user ? word : undefined
   }
 }
 
@@ -116,6 +129,8 @@ export class CoordinatedRestart {
   readonly #requests: StartRequests
   /** When this node started into a running network. Null once it has asked for a restart for that reason. */
   #arrivedMs: number | null = null
+  /** The last ledger for which all nodes have restarted the server. */
+  lastSeq = 0
 
   constructor(options: CoordinatedRestartOptions) {
     this.#options = options
@@ -125,6 +140,7 @@ export class CoordinatedRestart {
   /** True if all nodes restart the server for this ledger. */
   async isDue(ledger: Ledger): Promise<boolean> {
     if (!(await this.#requests.isDue(ledger))) return false
+    this.lastSeq = ledger.header.seq
     this.#options.log.info(
       `all nodes restart the server for ledger ${ledger.header.seq}, at the request of one of them`
     )
@@ -139,11 +155,14 @@ export class CoordinatedRestart {
   /**
    * Call this after each execution. A node that has just started asks for a restart as soon as it has caught up. If it
    * waited until a result differed, a quorum that depends on this node would lose the request with that result.
+   *
+   * @param isAlone this node is the only validator
    */
-  async askOnArrival({ seq, timeMs }: LedgerHeader): Promise<void> {
+  async askOnArrival({ seq, timeMs }: LedgerHeader, isAlone = false): Promise<void> {
     if (this.#arrivedMs === null || timeMs < this.#arrivedMs || seq !== this.#options.ledgers.tip().seq) return
     this.#arrivedMs = null
-    await this.ask(seq)
+    if (!isAlone) await this.ask(seq)
+    else if (this.#options.runner.needsCoordinatedRestart) await this.offer('single')
   }
 
   /**
@@ -152,29 +171,32 @@ export class CoordinatedRestart {
    * copied while the others restart their servers, and need not be copied a second time.
    */
   async ask(seq: number): Promise<void> {
-    const { runner, ledgers, users, networkId, signal, log } = this.#options
-    if (!runner.needsCoordinatedRestart || !this.#asks.take()) return
-    const header = await orNull(ledgers.header(ledgers.tip().seq))
-    const keys = header && keysOf(header)
-    if (header === null || keys === null) return
-    // Nodes that ask at the same ledger make the same batch, which ledgers take once.
-    const signer = new Signer(keys)
-    const expiryMs = header.timeMs + ASK_LIFE_MS
-    const nonce = new Uint8Array(REQUEST_BATCH.nonceBytes)
-    const content = encodeRequestBatch({ networkId, expiryMs, nonce, isRaw: false, messages: [messageOf(header.seq)] })
-    const offered = users.batches.offer({
-      user: signer.publicKey,
-      content,
-      signature: signer.sign(content),
-      origin: 'this node'
-    })
-    if (offered.status === 'refused')
-      return log.info(`this node cannot ask for a coordinated restart: ${offered.reason}`)
+    const { runner, ledgers, signal, log } = this.#options
+    const look = runner.needsCoordinatedRestart && this.#asks.take() ? await this.offer('common') : null
+    if (look === null) return
     log.info('this node asks all nodes to restart the server, so that its generators agree again')
     // An idle network closes no ledger until this node proposes, which it cannot do without the state.
     const isBusy = ledgers.tip().seq > seq + 1
     const endMs = performance.now() + (isBusy ? WAIT_MS : 0)
-    const isOpen = () => users.batches.statusOf(offered.id, expiryMs).status === 'open'
-    while (!signal.aborted && performance.now() < endMs && isOpen()) await pause(POLL_MS, signal)
+    while (!signal.aborted && performance.now() < endMs && look().status === 'open') await pause(POLL_MS, signal)
+  }
+
+  /** Submits the batch. Returns a look at its status, or null if it cannot be submitted. */
+  async offer(kind: Kind): Promise<(() => ReturnType<Intake['statusOf']>) | null> {
+    const { ledgers, users, pending, networkId, log } = this.#options
+    const header = await orNull(ledgers.header(ledgers.tip().seq))
+    const keys = header && keysOf(header)
+    if (header === null || keys === null) return null
+    // Nodes that ask at the same ledger make the same batch, which ledgers take once.
+    const signer = new Signer(keys)
+    const expiryMs = header.timeMs + ASK_LIFE_MS
+    const nonce = new Uint8Array(REQUEST_BATCH.nonceBytes)
+    const messages = [messageOf(header.seq, kind)]
+    const content = encodeRequestBatch({ networkId, expiryMs, nonce, isRaw: false, messages })
+    const batch = { user: signer.publicKey, content, signature: signer.sign(content), origin: 'this node' }
+    const offered = pending?.evenIfClosed(() => users.batches.offer(batch)) ?? users.batches.offer(batch)
+    if (offered.status !== 'refused') return () => users.batches.statusOf(offered.id, expiryMs)
+    log.info(`this node cannot ask for a coordinated restart: ${offered.reason}`)
+    return null
   }
 }

@@ -1,7 +1,7 @@
 /** The checks on the contract's isolation: the bubblewrap sandbox and the limit on processes. */
 
 import type { ProcessBound, SandboxFact } from '../../contract/index.ts'
-import { LATE_WRITE_REMEDY, LOST_WRITE_REMEDY } from '../../contract/run/late-write-warning.ts'
+import { LATE_WRITE_REMEDY, LOST_MEMORY_REMEDY, LOST_WRITE_REMEDY } from '../../contract/run/late-write-warning.ts'
 import { RUN_UNCONFINED } from '../../contract/sandbox/types.ts'
 import type { ContractStatus, EngineStatus } from '../../engine/api/status.ts'
 import type { DoctorCheck, Duty } from '../admin-api/index.ts'
@@ -32,7 +32,7 @@ export class SandboxWatch {
 
 /** Reports how the contract is isolated, which features the machine lacks, and what an adapter cannot keep safe. */
 export function examineSurroundings(contract: ContractStatus, broken: Duty[] = []): DoctorCheck[] {
-  const { sandbox, capabilities, worldLack, lateWrite, lostWrite } = contract
+  const { sandbox, capabilities, worldLack, lateWrite, lostWrite, lostMemory } = contract
   const { processBound, portable } = capabilities
   return [
     ...(portable === null
@@ -40,7 +40,8 @@ export function examineSurroundings(contract: ContractStatus, broken: Duty[] = [
       : [examinePosixFallback(portable, sandbox)]),
     ...(worldLack ? [raise('no-agreed-world', worldLack.found, worldLack.remedy)] : []),
     ...(lateWrite ? [raise('late-save', lateWrite, LATE_WRITE_REMEDY)] : []),
-    ...(lostWrite ? [raise('lost-write', lostWrite, LOST_WRITE_REMEDY)] : [])
+    ...(lostWrite ? [raise('lost-write', lostWrite, LOST_WRITE_REMEDY)] : []),
+    ...(lostMemory ? [raise('lost-memory', lostMemory, LOST_MEMORY_REMEDY)] : [])
   ]
 }
 

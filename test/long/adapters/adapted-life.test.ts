@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import type { AdaptedCommand } from '../../../src/adapters/options.ts'
 import { WIRE } from '../../../src/base/model/wire.ts'
-import { judgeProfile, profileProgram } from '../../../src/cli/debug/check/adapters/profile.ts'
+import { profileProgram, proposePlaces } from '../../../src/cli/debug/check/adapters/profile.ts'
 import { adaptedCommandOf } from '../../../src/cli/debug/check/lab.ts'
 import { brief, openAdapted, prepareAdapted } from '../../helpers/adapted.ts'
 import { makeTempDir } from '../../helpers/cluster.ts'
@@ -89,20 +89,19 @@ describe('data beside the code', () => {
     expect((await send(steps.map((step) => `cd "$HP_BIN"; ${step}`))).answers.at(-1)).toBe('1234')
   })
 
-  const late = 'later(() => setTimeout(() => fs.writeFileSync("late", ""), 1000))'
   const beside = 'fs.writeFileSync(__dirname + "/db.json", ""); fs.writeFileSync(__dirname + "/up/a.png", "")'
-  const sample = [`try { ${beside} } catch {}`, late].map(post)
+  const sample = [`try { ${beside} } catch {}`].map(post)
   const prepare = () => prepareAdapted({ ...SERVER, sample }, { ...FILES, 'bin/up/readme': '' })
   const PROPOSAL = 'put "data": ["bin/db.json","bin/up/"] into contract.json'
 
-  it('is found by a survey, as is a late write', async () => {
+  it('is found by a survey', async () => {
     const { binary, binargs, keys: extra, install } = (await prepare()).contract
     const [inputs, signal] = [sample.map((text) => Buffer.from(text)), new AbortController().signal]
     const subject = { binary, binargs, extra: { ...extra, exectimeout: 300_000 }, install }
     const command = adaptedCommandOf(subject) as AdaptedCommand
     const { survey } = await profileProgram(subject, inputs, { workDir: await makeTempDir(), signal })
-    const { needs } = judgeProfile(survey ?? { beside: [] }, { ...command.options, shutdown: false })
-    expect(needs.map(({ remedy }) => remedy)).toEqual([PROPOSAL, expect.stringMatching(/^add "linger": \d+ to/)])
+    const needs = proposePlaces(survey?.beside ?? [], command.options, true)
+    expect(needs.map(({ remedy }) => remedy)).toEqual([PROPOSAL])
   })
 })
 

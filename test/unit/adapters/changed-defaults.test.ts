@@ -4,7 +4,7 @@ import { parseArguments } from '../../../src/adapters/arguments.ts'
 import { checkOption } from '../../../src/adapters/options.ts'
 import { type Adapted, describeChangedDefaults } from '../../../src/cli/project/adapters/changed-defaults.ts'
 
-const TODAY = 13
+const TODAY = 14
 const adapted = (line: string, release = TODAY): Adapted => ({
   ...parseArguments([...line.split(' '), '--', 'app'])!,
   release
@@ -12,28 +12,30 @@ const adapted = (line: string, release = TODAY): Adapted => ({
 
 const INHERITED = 'http writes=/#inherited= writes=/#inherited=*.log writes=/#inherited=table:hits'
 const [HOME, VERBATIM, ENTROPY, TIMES] = ['home', 'verbatim', 'entropy', 'times'].map((key) => `"${key}": false`)
-const [SHUTDOWN, READER, PROXY] = ['"shutdown": false', '"keepreader": "sqlite"', '"localproxy": true']
+const [SHUTDOWN, READER, PROXY] = ['"shutdown": true', '"keepreader": "sqlite"', '"localproxy": true']
 const CHOSEN = 'http shutdown=false keepreader=true disposable= localproxy=false'
 const [LINES, LINGER] = ['"lines": true', '"linger": 1000']
 const [HIDDEN_CACHE, CACHE, DELETES] = ['[".cache/",', '["cache/",', 'DELETES state/a, state/db/log on']
 const LOCAL = 'data=bin/db/ local=state/a local=bin/db/log local=bin/tmp/'
 
 const CASES: [release: number, old: string, now: string, named: (string | undefined)[]][] = [
-  [4, 'http', 'http', [SHUTDOWN, READER, '["__pycache__/","*.log"]', PROXY, 'LMDB', '"port"', HOME, VERBATIM, ENTROPY]],
+  [4, 'http', 'http', [READER, '["__pycache__/","*.log"]', PROXY, 'LMDB', '"port"', HOME, VERBATIM, ENTROPY]],
   [6, 'http', CHOSEN, ['LMDB', VERBATIM, ENTROPY]],
   [9, 'http', CHOSEN, ['LMDB', ENTROPY]],
   [11, 'http', CHOSEN, [ENTROPY]],
-  [12, 'http', 'http', [SHUTDOWN, READER, '["cache/",".cache/","__pycache__/","*.log"]', PROXY]],
+  [12, 'http', 'http', [READER, '["cache/",".cache/","__pycache__/","*.log"]', PROXY]],
   [12, 'http', CHOSEN, []],
-  [12, 'http shutdown=true restart=true disposable=', 'http disposable=', [PROXY]],
+  [12, 'http shutdown=true restart=true disposable=', 'http disposable= keepreader=true', [SHUTDOWN, PROXY]],
   [12, 'http shutdown=false', CHOSEN, ['LOST unless "linger"']],
-  [12, INHERITED, 'http', [SHUTDOWN, READER, '"disposable": ["*.log","table:hits"]', PROXY]],
+  [12, INHERITED, 'http', [READER, '"disposable": ["*.log","table:hits"]', PROXY]],
   [12, 'http keeplocks=true portrule=first', CHOSEN, ['LMDB', '"port"']],
   [12, 'http home=false times=false verbatim=false', CHOSEN, [HOME, VERBATIM, TIMES]],
   [12, 'http home=false verbatim=false', `${CHOSEN} home=false verbatim=true`, []],
-  [13, 'http', 'http hashkeys=true', ['"hashkeys": false']],
+  [13, 'http shutdown=false', 'http hashkeys=true keepreader=true', ['"hashkeys": false']],
   [14, 'http', 'http hashkeys=true', ['"hashkeys": false']],
-  [13, 'http', 'http hashkeys=false', []],
+  [13, 'http', 'http hashkeys=false keepreader=true', [SHUTDOWN]],
+  [13, 'http shutdown=false', 'http hashkeys=false', [READER]],
+  [13, 'http', 'http hashkeys=false shutdown=true', []],
   [13, 'stdio', 'http hashkeys=true', []],
   [5, 'stdio', 'http', [HOME, TIMES]],
   [10, `stdio ${LOCAL}`, `stdio ${LOCAL}`, [DELETES, LINES, CACHE, LINGER, TIMES]],

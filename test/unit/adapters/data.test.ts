@@ -1,7 +1,7 @@
 import { symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { judgeProfile } from '../../../src/cli/debug/check/adapters/profile.ts'
+import { proposePlaces } from '../../../src/cli/debug/check/adapters/profile.ts'
 import { parseContractJson } from '../../../src/cli/project/contract-json.ts'
 import { prepareProgram } from '../../../src/cli/project/prepare.ts'
 import { makeTempDir } from '../../helpers/cluster.ts'
@@ -69,37 +69,10 @@ describe('the key data', () => {
 })
 
 describe('a survey', () => {
-  const remediesOf = (...given: Parameters<typeof judgeProfile>) =>
-    judgeProfile(...given).needs.map(({ remedy }) => remedy)
-
   it('proposes the whole list, without what other paths cover', () => {
     const beside = ['bin/db-journal', 'bin/db', 'bin/media/', 'bin/media/a/']
-    expect(remediesOf({ beside }, { data: ['bin/old'] })).toEqual([
+    expect(proposePlaces(beside, { data: ['bin/old'] }, true).map(({ remedy }) => remedy)).toEqual([
       'put "data": ["bin/db","bin/media/","bin/old"] into contract.json'
     ])
-  })
-
-  const KEPT = { shutdown: false }
-
-  it('asks for a wait or a shutdown only if the options would miss a save', () => {
-    const late = { beside: [], late: [{ path: 'db', afterMs: 1000 }] }
-    for (const options of [KEPT, { linger: 500 }])
-      expect(remediesOf(late, options)).toEqual([expect.stringContaining('"linger": 1500')])
-    expect(remediesOf(late, { ...KEPT, linger: 1500 })).toEqual([])
-    const atEnd = { beside: [], hasUnsaved: true, atShutdown: [{ path: 'db', isDoubtful: false }] }
-    expect(remediesOf(atEnd, KEPT)).toEqual([expect.stringContaining('"shutdown": true')])
-    for (const survey of [late, atEnd]) expect(judgeProfile(survey, {})).toEqual({ needs: [], notes: [] })
-  })
-
-  it('asks for a shutdown if no wait is long enough, and for the defaults if that saves nothing', () => {
-    const saving = (isSavedAtEnd: boolean) => ({ beside: [], late: [{ path: 'db', afterMs: 30_000, isSavedAtEnd }] })
-    expect(remediesOf(saving(true), KEPT)).toEqual([expect.stringContaining('"shutdown": true')])
-    expect(remediesOf(saving(true), { linger: 0 })).toEqual([])
-    expect(remediesOf(saving(false), KEPT)).toEqual([expect.stringContaining('remove "shutdown"')])
-  })
-
-  it('only names a write that may be a background job', () => {
-    const survey = { beside: [], late: [{ path: 'index', afterMs: 10_000, isDoubtful: true }] }
-    expect(judgeProfile(survey, KEPT)).toEqual({ needs: [], notes: [expect.stringContaining('writes index long')] })
   })
 })

@@ -5,7 +5,7 @@ import type { AdapterOptions } from '../../../src/adapters/options.ts'
 import { describeWritten } from '../../../src/cli/debug/check/adapters/disposable.ts'
 import { isPublic, listGuesses } from '../../../src/cli/debug/check/adapters/guesses.ts'
 import { type Need, needOf, proposeLocal, settingsFor } from '../../../src/cli/debug/check/adapters/needs.ts'
-import { judgeProfile, type Profiled } from '../../../src/cli/debug/check/adapters/profile.ts'
+import { type Profiled, proposePlaces } from '../../../src/cli/debug/check/adapters/profile.ts'
 import { patternOf } from '../../../src/cli/debug/check/adapters/server-reads.ts'
 import { varyRequest } from '../../../src/cli/debug/check/adapters/vary-request.ts'
 import { HiddenFields } from '../../../src/cli/debug/check/adapters/visitor/hidden-fields.ts'
@@ -47,11 +47,11 @@ describe('the settings that check proposes', () => {
   it('keep logs and caches local, but never sessions, databases or what only sounds like a log', () => {
     const kept = ['bin/audit-log.json', 'bin/blog/', 'bin/logs/', 'bin/tmp/']
     const beside = [...kept, 'bin/logs/all.db', 'bin/tmp/sessions/', 'bin/app.pid', 'bin/var/cache/views/']
-    expect(valuesOf(judgeProfile({ beside }, {}).needs)).toEqual({
+    expect(valuesOf(proposePlaces(beside, {}, true))).toEqual({
       data: kept,
       local: ['bin/app.pid', 'bin/var/cache/']
     })
-    expect(valuesOf(judgeProfile({ beside: ['bin/app.log'] }, {}, false).needs)).toEqual({ data: ['bin/app.log'] })
+    expect(valuesOf(proposePlaces(['bin/app.log'], {}, false))).toEqual({ data: ['bin/app.log'] })
     expect(proposeLocal(['state/app.log'], { data: ['bin/app.log'] })).toEqual([])
   })
 
@@ -61,7 +61,7 @@ describe('the settings that check proposes', () => {
   })
 
   it('take a folder for data whole if the program writes to several places in it', () => {
-    const dataOf = (...beside: string[]) => valuesOf(judgeProfile({ beside }, {}).needs).data
+    const dataOf = (...beside: string[]) => valuesOf(proposePlaces(beside, {}, true)).data
     expect(dataOf('bin/data/pages/', 'bin/data/meta/')).toEqual(['bin/data/'])
     expect(dataOf('bin/data/db', 'bin/data/db-wal')).toEqual(['bin/data/db'])
   })

@@ -5,7 +5,7 @@ import { configHashOf } from '../../../base/codec/index.ts'
 import { blake3Hex } from '../../../base/crypto/index.ts'
 import type { UserOutput } from '../../../base/model/index.ts'
 import { describeProgramFault } from '../../../base/model/program-fault.ts'
-import { TIMES_FILE } from '../../../base/model/times-file.ts'
+import { HABITS_FILE, TIMES_FILE } from '../../../base/model/times-file.ts'
 import { describeExit } from '../../../contract/process/start.ts'
 import { explainProgram } from '../../../contract/run/hints.ts'
 import { type Comparison, compareResults, ITEMS } from '../../../storage/compare/index.ts'
@@ -122,7 +122,9 @@ export async function compareWorlds(lab: Lab, { worlds, plan, isFramed, earlier,
     if (hint !== null) hints.add(hint)
     warning ??= ADAPTER_WARNING.exec(printed)?.[1]
     usesPartyLine ||= runs.some(({ outcome }) => outcome.nplMessages > 0)
-    hasEffect ||= [...(await first.result.summary()).changes.keys()].some((name) => name !== ITEMS.state + TIMES_FILE)
+    hasEffect ||= [...(await first.result.summary()).changes.keys()].some(
+      (name) => ![TIMES_FILE, HABITS_FILE].some((file) => name === ITEMS.state + file)
+    )
     const second = all.find((run) => fingerprintOf(run, unagreed) !== fingerprintOf(first, unagreed))
     if (second === undefined) continue
     // A request that times out in one world only needs more time. No trial would find a cause.

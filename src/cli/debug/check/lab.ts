@@ -222,7 +222,7 @@ export class Lab {
     const browser = isWebServer(subject) && !('site' in subject) ? new Browser() : null
     // A node loses the program's private copy of bin/ (adapters/mirror.ts) only together with the adapter that has made it.
     const installed = [...listOwnFiles(dir), ...(isAdapter ? [MIRROR_FOLDER] : [])]
-    const node = await ScratchNode.open(config, world.isPlain ? { dir } : { dir, intercept: inWorld })
+    const node = await ScratchNode.open(config, { dir, intercept: inWorld })
     return { world, browser, installed, node }
   }
 

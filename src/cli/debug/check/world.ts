@@ -36,10 +36,7 @@ export const FIRST_WORLD = {
   isCold: false
 }
 
-export type World = typeof FIRST_WORLD & {
-  /** Nothing is simulated. Only then does the runner shut an adapter down gracefully. */
-  isPlain?: boolean
-}
+export type World = typeof FIRST_WORLD
 
 /** Nearly every field of a date differs across this span, from the year to the millisecond. */
 const CLOCK_SKEW_MS = Date.UTC(1971, 1, 5, 7, 23, 41, 519)

@@ -92,7 +92,7 @@ export class ServerStarts {
     const requests = new StartRequests(async (seq) => headers.get(seq) ?? null)
     for await (const { ledger, previous } of following) {
       headers.set(previous.seq, previous)
-      if (await requests.isDue(ledger)) return true
+      if ((await requests.findRequests(ledger)).length > 0) return true
     }
     return false
   }

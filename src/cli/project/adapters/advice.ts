@@ -5,20 +5,12 @@
 
 import { existsSync } from 'node:fs'
 import { basename } from 'node:path'
-import { ADAPTER_NAMES, type AdapterName, type AdapterOptions } from '../../../adapters/options.ts'
+import { ADAPTER_NAMES, type AdapterName } from '../../../adapters/options.ts'
 import type { Notice } from '../../../client/node.ts'
 import type { Cause } from '../../../storage/compare/index.ts'
 
 export const ADAPTER_HINT =
   'note: the program has answered nothing; if it was not written for Hot Pocket, add `--adapter stdio` for a program that reads standard input, or `--adapter http` for a web server (docs/adapters.md)'
-
-/** A project that names either option has made its choice. */
-export function adviseOnSpeed(name: string | undefined, { shutdown, keepreader }: Partial<AdapterOptions>): string[] {
-  if (name !== 'http' || (shutdown ?? keepreader) !== undefined) return []
-  return [
-    'note: by default the server restarts after each write, which is safe but slow: `hp-p2p check` on the project proposes quicker settings'
-  ]
-}
 
 export function adapterOf(settings: unknown): AdapterName | undefined {
   return ADAPTER_NAMES.find((name) => Array.isArray(settings) && settings.includes(`adapter=${name}`))

@@ -96,19 +96,27 @@ const CHANGES: Change[] = [
         ? `A read that leaves a process behind, such as gpg-agent, is refused. ${keepBy('linger', 1000)}`
         : null
   },
-  ofServersBefore13(({ shutdown, linger }, old) => {
-    const unawaited = 'No ledger then waits for a save by a timer, which can be LOST unless "linger" covers it'
-    if (shutdown === undefined && !old.options.shutdown)
-      return `The server is stopped after each ledger with requests, so writes take longer, and sessions in its memory end. To keep it running, set "shutdown": false. ${unawaited}`
-    // Any other project has set this option after the words above, or after `check`.
-    const isUnwarned = shutdown === false && old.options.shutdown === false && linger === undefined
-    return isUnwarned ? `The server keeps running, as "shutdown" is false. ${unawaited}` : null
-  }),
-  ofServersBefore13(({ keepreader }, old) =>
-    keepreader === undefined && !retiredValues(old, 'restart').includes('true')
-      ? `The first page after any write waits for a new server. If the server caches no rows of a database, set "keepreader": ${JSON.stringify(old.options.keepreader ?? 'sqlite')}`
+  ofServersBefore13(({ shutdown, linger }, old) =>
+    shutdown === false && old.options.shutdown === false && linger === undefined
+      ? 'The server keeps running, as "shutdown" is false. No ledger then waits for a save by a timer, which can be LOST unless "linger" covers it'
       : null
   ),
+  {
+    adapter: 'http',
+    isFormer: ({ release, options }) => release < 14 && (options.shutdown ?? release === 13),
+    describe: ({ shutdown }) =>
+      shutdown === undefined
+        ? `The server keeps running between ledgers. Until it has been seen to save late, a crash can lose such a save, as without hp-p2p. ${keepBy('shutdown', true)}`
+        : null
+  },
+  {
+    adapter: 'http',
+    isFormer: ({ release }) => release < 14,
+    describe: ({ shutdown, keepreader, writes }) =>
+      shutdown || keepreader || writes?.includes('/*')
+        ? null
+        : 'The pages of users who have logged in go through ledgers, so all operators can read their URLs, cookies and responses. To keep them out, set "keepreader": "sqlite" if the server keeps neither rows nor logins in memory'
+  },
   ofServersBefore13(({ disposable }, old) => {
     if (disposable) return null
     const inherited = retiredValues(old, 'inherited').filter((entry) => entry !== '')

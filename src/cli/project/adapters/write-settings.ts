@@ -9,12 +9,11 @@ import { parseContractJson } from '../contract-json.ts'
 /** Returns false if there is nothing to write. */
 export async function writeSettings(
   file: string,
-  { adapteroptions, ...keys }: { adapteroptions?: object },
-  moreOptions: object
+  { adapteroptions, ...keys }: { adapteroptions?: object }
 ): Promise<boolean> {
   const changes = [
     ...Object.entries(keys).map(([key, value]) => ({ path: [key], value })),
-    ...Object.entries({ ...adapteroptions, ...moreOptions }).map(([key, value]) => ({
+    ...Object.entries(adapteroptions ?? {}).map(([key, value]) => ({
       path: ['adapteroptions', key],
       value
     }))

@@ -20,6 +20,8 @@
 /* File systems differ in the times that they can hold, so agreed ones lie between 1970 and this second. */
 #define SECONDS_MAX 0xffffffffL
 #define RECORD ".hp-times"
+/* The http adapter's record of how its server saves. */
+#define HABITS ".hp-saves"
 
 struct kept {
   unsigned long device, inode;
@@ -127,7 +129,7 @@ long exchange_kept_times(struct task *task, int is_asked) {
 
 int is_time_record(long folder, const char *name) {
   struct stat own, state;
-  if (!is_equal(name, RECORD, sizeof RECORD)) return 0;
+  if (!is_equal(name, RECORD, sizeof RECORD) && !is_equal(name, HABITS, sizeof HABITS)) return 0;
   if (SYS(fstat, folder, &own) < 0 || SYS(newfstatat, AT_FDCWD, "state", &state, 0) < 0) return 0;
   return own.st_dev == state.st_dev && own.st_ino == state.st_ino;
 }

@@ -99,7 +99,10 @@ export class LedgerRuns {
     if (run.party?.isAbandoned) await ledgers.executions.withdraw(ledger)
     else await ledgers.executions.finish(ledger, run.result, run.outputs)
     this.unfinished = null
-    await this.#coordinatedRestart.askOnArrival(ledger.header)
+    await this.#coordinatedRestart.askOnArrival(
+      ledger.header,
+      agreed.unl.length === 1 && this.#options.driver.isValidator
+    )
     return run
   }
 

@@ -1,8 +1,10 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Logger } from 'pino'
 import { formatCount } from '../../../base/util/format.ts'
+import type { ContractRunner } from '../../../contract/index.ts'
 import type { UnfinishedWork } from '../../api/data.ts'
 import type { ConsensusDriver } from '../driver/consensus-driver.ts'
+import type { Executor } from '../execution/executor.ts'
 import type { PeerChoice } from '../fetch/peer-choice.ts'
 import type { UserInputs } from './user-inputs.ts'
 
@@ -10,12 +12,16 @@ import type { UserInputs } from './user-inputs.ts'
 export const DRAIN_MS = 7000
 /** The intake stays open this long for webhooks' replies. The users' last inputs get the rest of `DRAIN_MS`. */
 export const REPLIES_MS = 4000
+/** An adapted server gets this long to save. A process that is killed meanwhile loses no more than without it. */
+export const SAVE_MS = 20_000
 const POLL_MS = 20
 
 export interface DrainParts extends UnfinishedWork {
   users: Pick<UserInputs, 'close' | 'owesAnswers' | 'dropUnproposed'>
   peers: Pick<PeerChoice, 'validators'>
   driver: Pick<ConsensusDriver, 'quorum' | 'isValidator'>
+  runner?: Pick<ContractRunner, 'serverMemory'>
+  executor?: Pick<Executor, 'saveServer'>
   signal: AbortSignal
   log: Logger
 }
@@ -24,16 +30,30 @@ export interface DrainParts extends UnfinishedWork {
  * The first step of a graceful shutdown. Webhooks finish the calls that are under way. The node then refuses new inputs,
  * and waits until it has answered those that it accepted. Without a quorum, or after `DRAIN_MS`, it rejects the inputs
  * that have not left the node. Only inputs that were already proposed or forwarded are then left with an unknown outcome.
+ *
+ * An adapted server is then stopped within a ledger. All nodes may be stopping, and it may have yet to save.
  */
 export async function drainInputs(parts: DrainParts): Promise<void> {
   const startMs = performance.now()
   await Promise.all([parts.webhooks.stop(startMs + DRAIN_MS), answerLastInputs(parts, startMs)])
+  const hasServer = (parts.runner?.serverMemory ?? 'none') !== 'none'
+  // An observer's stop takes nothing from the network.
+  if (hasServer && parts.driver.isValidator) await saveServer(parts)
+}
+
+type SaveParts = Pick<DrainParts, 'executor' | 'peers' | 'driver'>
+
+const hasQuorum = ({ peers, driver }: SaveParts): boolean =>
+  peers.validators().length + Number(driver.isValidator) >= driver.quorum
+
+export async function saveServer(parts: SaveParts): Promise<void> {
+  const endMs = performance.now() + SAVE_MS
+  await parts.executor?.saveServer(() => hasQuorum(parts) && performance.now() < endMs)
 }
 
 async function answerLastInputs(parts: DrainParts, startMs: number): Promise<void> {
-  const { users, proofs, peers, driver, webhooks, signal, log } = parts
-  const hasQuorum = () => peers.validators().length + Number(driver.isValidator) >= driver.quorum
-  const mayWait = (ms: number) => hasQuorum() && !signal.aborted && performance.now() < startMs + ms
+  const { users, proofs, webhooks, signal, log } = parts
+  const mayWait = (ms: number) => hasQuorum(parts) && !signal.aborted && performance.now() < startMs + ms
   while (webhooks.needsIntake && mayWait(REPLIES_MS)) await delay(POLL_MS)
   users.close()
   const isOwing = () => users.owesAnswers || proofs.isSending

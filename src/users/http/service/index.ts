@@ -107,6 +107,7 @@ export function createHttpService(
     spool: parts.spool,
     spooled: new SpooledResponses({ ...parts.spool, folder: replicasDir(parts.state) }),
     findOptions: () => program.findHttpOptions(),
+    runsServer: () => engine.status.contract.serverMemory !== 'none',
     writing: new WritingReads(parts.log)
   })
   const fallbacks: HttpFallback[] = [files, adapter, deepLinks]

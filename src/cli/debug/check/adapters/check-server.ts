@@ -2,12 +2,12 @@
  * `hp-p2p check` for an adapted web server. A start can take many seconds, so each run answers several questions:
  *
  * | Run                                      | Starts              | Shows                                             |
- * | The profiling run, or survey (profile.ts) | 1                   | Ports, limits, and where and when it writes       |
+ * | The profiling run, or survey (profile.ts) | 1                   | Ports, limits, and where it writes                |
  * | A visit as on a network, with a restart  | 2, and 1-2 of reads | What a user would miss, and the reads that write  |
  * | Two machines (server-plan.ts)            | 2                   | Differences, and the answers of the bare program  |
  * | Further machines                         | what is left of 8   | Differences that only a start or a first use has  |
  *
- * Those are the starts with `"shutdown": false`. By default, each ledger and each read after a change has its own.
+ * A rehearsal of the first write takes one more start in each run.
  * A visit sends the inputs as a browser would. The one in the table tests the restart and the reads together.
  *
  * Invariant: that combined visit can only show that all is well. If a user would miss anything in it, experiments that
@@ -72,7 +72,7 @@ export async function checkServer(
     noteUnsteady(compared.unsteadyRead)
   }
   if (!compared.report.ok) return compared.report
-  if (plan.dropped.size === 0 && visits.options.shutdown === false) await visits.adoptReference(compared.runs)
+  if (plan.dropped.size === 0 && !visits.options.shutdown) await visits.adoptReference(compared.runs)
 
   progress.enter(4, STEPS)
   if (visit === null || visits.voided.size > 0) visit = await visits.play(way)

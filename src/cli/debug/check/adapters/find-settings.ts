@@ -5,20 +5,17 @@
  * lost session shows only once the server starts at all. So each proposal is applied to a copy of the program, and the check goes
  * on from there:
  *
- * 1. A profiling run finds where and when the program writes (profile.ts). If the program fails, likely
+ * 1. A profiling run finds where the program writes (profile.ts). If the program fails, likely
  *    settings are tried (guesses.ts). Profiling runs are repeated until one asks for no further setting.
  * 2. The check proper runs (check.ts). If it finds a setting, it runs again.
- * 3. If it loses data, the proposals that throw writes away are tried without (take-back.ts). Then the server is
- *    tried with `"shutdown": false`, as it may have lost only sessions.
- * 4. For a web server that passes, quicker options are tried (speed-ups.ts). Step 2 must pass with them too.
+ * 3. If it loses data, the proposals that throw writes away are tried without (take-back.ts).
  *
  * Invariant: the report describes the program with exactly the settings that it needs.
  */
 import { type AdaptedCommand, BUSY_START_FACTOR, budgetMsOf, DEFAULT_OPTIONS } from '../../../../adapters/options.ts'
-import type { Profile } from '../../../../adapters/profile.ts'
 import { CONFIG_RANGES } from '../../../../base/codec/limits.ts'
 import { type CheckRun, checkContract, countSteps } from '../check.ts'
-import { adaptedCommandOf, Lab, type Subject, withOptions } from '../lab.ts'
+import { adaptedCommandOf, type Subject } from '../lab.ts'
 import type { CheckReport } from '../report.ts'
 import {
   describeInaction,
@@ -29,9 +26,8 @@ import {
   takesArguments
 } from './commands.ts'
 import { isCrashing, listGuesses, proposeTimeout, TIMED_OUT } from './guesses.ts'
-import { NEEDS_MEMORY, type Need, type Settings, settingsFor } from './needs.ts'
-import { judgeProfile, type Profiled, profileProgram } from './profile.ts'
-import { findSpeedUps, type SpeedUp } from './speed-ups.ts'
+import { type Need, type Settings, settingsFor } from './needs.ts'
+import { type Profiled, profileProgram, proposePlaces } from './profile.ts'
 import { isWhole, listRetreats, showsLoss, withoutKept } from './take-back.ts'
 
 /** Bounds the search for a program that asks for something new in every run. */
@@ -58,8 +54,6 @@ export interface SettingsReport extends CheckReport {
   settings: Settings
   /** True if the program has passed with `settings`. `ok` says whether it passes as it is. */
   okWithSettings: boolean
-  /** The options that only save time. */
-  speedUps: SpeedUp[]
   /** The limit that a network for this program needs, if the default is too short. It is no key of contract.json. */
   exectimeout?: number
   /** How often the check has started a web server. */
@@ -112,15 +106,8 @@ export class SettingsSearch {
     return { ...this.#current.subject, kept: [...this.#kept, ...this.#databaseLogs] }
   }
 
-  /** The options that the project or a need names, also with their default values. */
-  get #named(): object {
-    const { given } = this.project
-    return { ...given.adapteroptions, ...settingsFor(this.#current.needs, given).adapteroptions }
-  }
-
   async find(): Promise<SettingsReport> {
     let profiled = await this.#settle()
-    let forgetful: { candidate: Candidate; report: CheckReport } | undefined
     for (;;) {
       // Further rounds would show nothing new of a program that cannot keep its data.
       const rounds = this.#unmet.length > 0 ? 1 : this.run.rounds
@@ -129,17 +116,10 @@ export class SettingsSearch {
         profiled = await this.#settle()
         continue
       }
-      const forgets = report.leaks.some(({ cause }) => cause === 'memory')
-      if (forgets && forgetful !== undefined) {
-        // To keep this server running would only make its loss rarer.
-        this.#current = forgetful.candidate
-        return await this.#conclude(forgetful.report, profiled)
-      }
-      if (forgets && !('shutdown' in this.#named)) forgetful = { candidate: this.#current, report }
-      const needs = report.needs ?? (forgets && forgetful ? [NEEDS_MEMORY] : this.#explain(report))
+      const needs = report.needs ?? this.#explain(report)
       if (!(await this.#adopt(needs))) return await this.#conclude(report, profiled)
-      // Late writes matter once the server stays. A temporary file can pass for a request's data, and so hide one.
-      if (needs.some(({ key }) => key === 'local' || key === 'shutdown')) profiled = await this.#settle()
+      // A temporary file can pass for a request's data.
+      if (needs.some(({ key }) => key === 'local')) profiled = await this.#settle()
     }
   }
 
@@ -173,7 +153,7 @@ export class SettingsSearch {
   #survey({ subject }: Candidate, inputs = this.inputs): Promise<Profiled> {
     const { progress, rounds } = this.run
     progress.enter(1, countSteps(subject, rounds))
-    progress.begin('watching where and when the program writes')
+    progress.begin('watching where the program writes')
     return profileProgram(subject, inputs, this.run)
   }
 
@@ -217,7 +197,8 @@ export class SettingsSearch {
   #judge({ survey }: Profiled): Need[] {
     if (survey === null) return []
     const { command } = this.#current
-    const needs = withoutKept(judgeProfile(survey, command.options, command.name === 'http').needs, this.#kept)
+    const places = proposePlaces(survey.beside, command.options, command.name === 'http', survey.databaseLogs)
+    const needs = withoutKept(places, this.#kept)
     const slowestMs = Math.max(survey.requestMs ?? 0, (survey.startMs ?? 0) / BUSY_START_FACTOR)
     if (slowestMs < NEAR_LIMIT * 1000 * (command.options.timeout ?? DEFAULT_OPTIONS.timeout)) return needs
     const problem = 'a request or the start took nearly all of its time limit, so it would fail on a slower node'
@@ -263,30 +244,13 @@ export class SettingsSearch {
     this.#changes++
   }
 
-  async #speedUp(survey: Profile): Promise<SpeedUp[]> {
-    const { workDir, signal, progress } = this.run
-    const lab = new Lab(this.subject, workDir, 0, signal, progress)
-    const { speedUps, notes } = await findSpeedUps(lab, this.inputs, survey, this.#named)
-    for (const note of notes) this.#notes.add(note)
-    const options = Object.assign({}, ...speedUps.map(({ options }) => options))
-    // Only `shutdown` changes how ledgers run, and so whether nodes agree.
-    if (options.shutdown === undefined) return speedUps
-    const report = await checkContract(withOptions(this.subject, options), this.inputs, this.run)
-    if (report.ok) return speedUps
-    this.#notes.add(`${JSON.stringify(options)} is not proposed, because the check fails with it`)
-    return []
-  }
-
   async #conclude({ needs: _, ...report }: CheckReport, profiled: Profiled): Promise<SettingsReport> {
     const { survey } = profiled
     const { command, needs: applied } = this.#current
     const needs = mergeNeeds([...applied, ...this.#unmet])
     const okWithSettings = report.ok && this.#unmet.length === 0
-    const speedUps = okWithSettings && command.name === 'http' && survey !== null ? await this.#speedUp(survey) : []
     const notes = [...report.notes, ...this.#notes, ...(report.ok ? describeInaction(command, profiled) : [])]
-    if (survey === null)
-      notes.push('late writes and writes beside the code were not checked, because that run has failed')
-    else notes.push(...judgeProfile(survey, command.options).notes)
+    if (survey === null) notes.push('writes beside the code were not checked, because that run has failed')
     const exectimeout = findExecTimeout(command, survey)
     return {
       ...report,
@@ -295,7 +259,6 @@ export class SettingsSearch {
       ...(needs.length > 0 && { needs }),
       settings: settingsFor(applied, this.project.given),
       okWithSettings,
-      speedUps,
       ...(exectimeout !== null && { exectimeout }),
       ...(command.name === 'http' && { starts: this.run.progress.starts })
     }

@@ -33,12 +33,6 @@ export function needOf(key: string, value: SettingValue, problem: string): Need 
   return { problem, remedy, key, value }
 }
 
-export const NEEDS_MEMORY = needOf(
-  'shutdown',
-  false,
-  'the server keeps sessions or a key only in memory, and by default it is stopped after each ledger'
-)
-
 /** Returns the keys that the needs change. "adapteroptions" keeps the options that the project has given. */
 export function settingsFor(needs: readonly Pick<Need, 'key' | 'value'>[], given: Settings): Settings {
   const settings: Settings = {}

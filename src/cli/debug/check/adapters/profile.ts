@@ -1,6 +1,6 @@
 /**
  * The first step of `hp-p2p check` for an adapted program is a profiling run. The adapter runs the
- * program once, and reports its ports, its speed, and the files that it wrote beside its code or after its last response.
+ * program once, and reports its ports, its speed, and the files that it wrote beside its code.
  * Such writes would be lost on a node, so each finding becomes a proposed setting.
  */
 
@@ -20,22 +20,13 @@ import type { Progress } from '../progress.ts'
 import { planScenario } from '../scenario.ts'
 import { FIRST_WORLD } from '../world.ts'
 import { responseOf } from './browser.ts'
-import { judgeLateWrites } from './late-writes.ts'
 import { findDisposable, type Need, needOf, withoutCovered } from './needs.ts'
 
-const LATE_WRITE = v.object({
-  path: v.string(),
-  afterMs: v.number(),
-  isDoubtful: v.optional(v.boolean()),
-  isSavedAtEnd: v.optional(v.boolean())
-})
 const PROFILE = v.object({
   beside: v.array(v.string()),
   sharesPackages: v.optional(v.boolean()),
   databaseLogs: v.optional(v.array(v.string())),
-  late: v.optional(v.array(LATE_WRITE)),
   hasUnsaved: v.optional(v.boolean()),
-  atShutdown: v.optional(v.array(v.object({ path: v.string(), isDoubtful: v.boolean() }))),
   ports: v.optional(v.array(v.number())),
   likelyPorts: v.optional(v.array(v.number())),
   usedPort: v.optional(v.nullable(v.number())),
@@ -117,18 +108,11 @@ export async function profileProgram(
   throw new Error('the profiling run executed no ledger')
 }
 
-/** @param hasLocal false for a command, whose check cannot tell whether `local` loses data */
-export function judgeProfile(
-  survey: Profile,
-  options: Partial<AdapterOptions>,
-  hasLocal = true
-): { needs: Need[]; notes: string[] } {
-  const places = proposePlaces(survey.beside, options, hasLocal, survey.databaseLogs)
-  const { needs, notes } = judgeLateWrites(survey, options)
-  return { needs: [...places, ...needs], notes: places.length === 0 ? notes : [] }
-}
-
-/** Divides what a program writes beside its code into `data` and `local`. */
+/**
+ * Divides what a program writes beside its code into `data` and `local`.
+ *
+ * @param hasLocal false for a command, whose check cannot tell whether `local` loses data
+ */
 export function proposePlaces(
   beside: readonly string[],
   options: Partial<AdapterOptions>,

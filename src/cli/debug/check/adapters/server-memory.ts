@@ -38,8 +38,7 @@ export async function findServerMemory(visits: Visits, given?: Answer[]): Promis
     return { loss: { index: lost.call.input, leak }, notes: [] }
   }
   const notes = [...new Set(gaps.map(({ call }) => call.input))].map(
-    (input) =>
-      `a number in the answer to input ${input + 1} resets when the server restarts, as it does after each ledger, or daily with "shutdown": false`
+    (input) => `a number in the answer to input ${input + 1} resets when the server restarts, as it does daily`
   )
   for (const input of new Set(byFileTimes.map(({ call }) => call.input)))
     notes.push(

@@ -38,7 +38,7 @@ export class ServerPlan {
   /** A server that stops after each ledger is no reference, so the rest of the visit would only cost starts. */
   get #visitEndsAt(): number {
     const { options, calls, firstLookAt } = this.visits
-    return options.shutdown === false ? calls.length : firstLookAt
+    return options.shutdown ? firstLookAt : calls.length
   }
 
   /** The inputs that may add a record. */

@@ -8,18 +8,13 @@
  * isolates its cause shows the same gap:
  *
  * | The gap                                              | The cause                        | The setting       |
- * | also opens if the server restarts before the request | sessions or a key in memory      | writes: ["/*"]    |
  * | also opens if one GET's writes are rolled back       | a write that got no ledger       | writes: [path]    |
  * | closes if each change restarts the read server       | a read server caches the data    | keepreader: false |
  */
-import { headerOf } from '../../../../adapters/http/headers.ts'
-import { isMeantToRead } from '../../../../adapters/http/writing-paths.ts'
-import { NEEDS_MEMORY, type Need, needOf } from './needs.ts'
-import { findStaticFiles } from './static-files.ts'
-import { type Answer, bagOf, type Gap, isSameGap, type Visits, type Way } from './visits.ts'
+import { type Need, needOf } from './needs.ts'
+import { type Answer, type Gap, isSameGap, type Visits, type Way } from './visits.ts'
 
-/** Each costs a start of the server, or a visit. */
-const RESTARTS_MAX = 3
+/** Each costs a visit. */
 const TARGETS_MAX = 8
 
 export interface ReadFindings {
@@ -51,14 +46,14 @@ export async function checkServerReads(visits: Visits, answers: Answer[]): Promi
   const none = { needs: [], failed: null, notes: [] }
   const gaps = await findReadGaps(visits, answers)
   if (gaps.length === 0) return none
-  for (const find of [findSharedMemory, findWritingReads, findCache]) {
+  for (const find of [findWritingReads, findCache]) {
     const needs = await find(visits, gaps, answers)
     if (needs.length > 0) return { ...none, needs }
   }
   const broken = gaps.find(hasOtherStatus)
   if (broken !== undefined) {
     const { call, expected, found } = broken
-    const reason = `it gets the status ${found.status} in place of ${expected.status} when reads go to a separate server`
+    const reason = `it gets the status ${found.status} in place of ${expected.status} when reads go to a separate server: name the GET that needs the server's memory in "writes"`
     const printed = [found.trouble?.printed ?? [], found.body.toString('utf8', 0, 400)].flat().join('\n').trim()
     return { ...none, failed: { index: call.input, failure: { reason, printed } } }
   }
@@ -72,39 +67,6 @@ async function findAgain(visits: Visits, gaps: Gap[], way: Way): Promise<Gap[]> 
   const answers = await visits.play({ ...way, lastAt: gaps.at(-1)?.at ?? 0 })
   const again = await visits.findGaps(answers, (all) => all.filter((one) => gaps.some((gap) => isSameGap(gap, one))))
   return gaps.filter((gap) => again.some((one) => isSameGap(gap, one)))
-}
-
-/**
- * True if a page has only lost a nicety, which is not worth a ledger for every page. A message that is shown once is gone
- * when the reference shows the page again. A trail of visited pages is shown to the second user too, before any login.
- */
-function isNicety(visits: Visits, gap: Gap, gaps: Gap[], reference: Answer[]): boolean {
-  const { calls, firstLookAt, secondUserAt } = visits
-  const { call, expected, found } = gap
-  const placeOf = ({ headers }: Answer) => headerOf(headers, 'location')
-  if (!call.isRead || hasOtherStatus(gap) || placeOf(expected) !== placeOf(found)) return false
-  const [lookAt, strangerAt] = [calls.indexOf(call, firstLookAt), calls.indexOf(call, secondUserAt)]
-  // After a write, which may be a logout, that look says nothing.
-  const isLookAlike = calls
-    .slice(calls.indexOf(call), firstLookAt)
-    .every(({ request }) => isMeantToRead(visits.options.reads, request))
-  const lasting = isLookAlike ? gaps.find(({ at }) => at === lookAt) : gap
-  if (lasting === undefined) return true
-  const [own, strangers] = [bagOf(lasting.expected), bagOf(reference[strangerAt] as Answer)]
-  return lasting.missing.every((word) => (strangers.get(word) ?? 0) >= (own.get(word) ?? 0))
-}
-
-async function findSharedMemory(visits: Visits, all: Gap[]): Promise<Need[]> {
-  const reference = await visits.reference()
-  const gaps = all.filter((gap) => !gap.isNumeric && !isNicety(visits, gap, all, reference)).slice(0, RESTARTS_MAX)
-  if (gaps.length === 0) return []
-  const way = { about: 'checking whether the server keeps sessions in memory', restartsAt: gaps.map(({ at }) => at) }
-  const [gap] = await findAgain(visits, gaps, way)
-  if (gap === undefined) return []
-  // Any page may depend on that memory, and not only those among the inputs.
-  const problem = `the answer to input ${gap.call.input + 1} depends on the server's memory, as with sessions or a key that it generates at startup. Reads do not share that memory, and a restart clears it`
-  const writes = needOf('writes', ['/*', ...(await findStaticFiles(visits))], problem)
-  return visits.options.shutdown === false ? [writes] : [writes, NEEDS_MEMORY]
 }
 
 async function findWritingReads(visits: Visits, gaps: Gap[], answers: Answer[]): Promise<Need[]> {

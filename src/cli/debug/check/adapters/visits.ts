@@ -11,11 +11,11 @@
  */
 
 import { headerOf } from '../../../../adapters/http/headers.ts'
-import { encodeRequest, type HttpRequest, type HttpResponse } from '../../../../adapters/http/message.ts'
+import { encodeRequest, type HttpRequest, type HttpResponse, MAY_DEFER } from '../../../../adapters/http/message.ts'
 import { type ReadMarks, readMarks } from '../../../../adapters/http/read-verdict.ts'
 import { isMeantToRead } from '../../../../adapters/http/writing-paths.ts'
 import type { AdapterOptions } from '../../../../adapters/options.ts'
-import { TIMES_FILE } from '../../../../base/model/times-file.ts'
+import { isAdapterRecord } from '../../../../base/model/times-file.ts'
 import { DAY_MS } from '../../../../base/util/duration.ts'
 import { ITEMS } from '../../../../storage/compare/index.ts'
 import type { ScratchRun } from '../../scratch-node.ts'
@@ -53,10 +53,6 @@ export interface Answer extends ReadAnswer {
   marks?: ReadMarks
   /** What a ledger has answered to the same request. See `Way.isCombined`. */
   probe?: Answer
-  /** The real time that the call took, and how often a server was started for it. */
-  cost?: { ms: number; starts: number }
-  /** The paths that the server has changed when it was stopped after this call. See `Way.endsWithStop`. */
-  savedAtStop?: string[] | null
 }
 
 /** How a visit differs from the reference. */
@@ -75,8 +71,6 @@ export interface Way {
   variant?: number
   /** The visit ends with this call. */
   lastAt?: number
-  /** After that call, the server is stopped gracefully in a ledger without requests. */
-  endsWithStop?: boolean
   /**
    * It stands for two visits, one with a restart between the users and one with a server for reads. So the second user's
    * look goes to both servers.
@@ -235,7 +229,7 @@ export class Visits {
     const lab = this.lab.for(withOptions(this.lab.subject, options))
     lab.progress.begin(way.about, lastAt + 1)
     const clock = variant > 0 ? variedClock(variant) : way.hasReader && !isFirst ? realClock() : this.timeOf.bind(this)
-    return await lab.withNode({ ...FIRST_WORLD, isPlain: way.endsWithStop === true }, async (bench) => {
+    return await lab.withNode(FIRST_WORLD, async (bench) => {
       const reader = way.hasReader && this.calls.some(({ isRead }) => isRead) ? new VisitReader(bench, lab) : null
       const answers: Answer[] = []
       let visitor = new Visitor()
@@ -246,7 +240,8 @@ export class Visits {
           if (at === this.secondUserAt) visitor = new Visitor()
           restarts ||= restartsAt.includes(at)
           const { target } = call.request
-          const message = encodeRequest(visitor.addTo(call.request))
+          const request = visitor.addTo(call.request)
+          const message = encodeRequest(request)
           const key = senderOf(lab.subject.senders, call.input)
           const ledger = numberLedger(this.seqOf(at), variant > 0 ? ` visit ${variant}` : '')
           const timeMs = clock(at)
@@ -263,7 +258,8 @@ export class Visits {
             return await answerOf(run)
           }
           const read = async (from: VisitReader): Promise<Answer> => {
-            const response = await from.read(stepOf(Buffer.concat([message, NEWLINE])))
+            const offered = encodeRequest({ ...request, headers: [...request.headers, [MAY_DEFER, 'maybe']] })
+            const response = await from.read(stepOf(Buffer.concat([offered, NEWLINE])))
             const answer = { ...response, written: null }
             const isProbed = way.isCombined && at >= this.secondUserAt && at < this.secondPassAt
             const marks = readMarks(response)
@@ -272,14 +268,8 @@ export class Visits {
             const sent = await send(!isVoid)
             return { ...(isVoid ? answer : sent), marks }
           }
-          const [beganMs, startsBefore] = [performance.now(), lab.progress.starts]
           const answer = reader && call.isRead ? await read(reader) : await send(!call.isRead || target !== discards)
           if (isFirst && at < this.firstLookAt && answer.written !== null && answer.status >= 500) break
-          answer.cost = { ms: performance.now() - beganMs, starts: lab.progress.starts - startsBefore }
-          if (way.endsWithStop && at === lastAt) {
-            const idle = { ...numberLedger(ledger.seq + 1), about: '', timeMs: timeMs + 1, users: [], renews: true }
-            answer.savedAtStop = (await answerOf(await bench.execute(idle, { restarts: false, isKept: true }))).written
-          }
           visitor.take(target, answer)
           answers.push(answer)
           lab.progress.advance()
@@ -306,7 +296,10 @@ function realClock(): () => number {
 }
 
 async function answerOf({ outcome, result }: ScratchRun): Promise<Answer> {
-  const changed = [...(await result.summary()).changes.keys()].filter((name) => name !== ITEMS.state + TIMES_FILE)
+  const changed = [...(await result.summary()).changes.keys()]
   const written = changed.flatMap((name) => (name.startsWith(ITEMS.state) ? name.slice(ITEMS.state.length) : []))
-  return { ...(responsesOf(outcome.outputs)[0] ?? failureOf(result.parts.failure ?? 'no response')), written }
+  return {
+    ...(responsesOf(outcome.outputs)[0] ?? failureOf(result.parts.failure ?? 'no response')),
+    written: written.filter((path) => !isAdapterRecord(path))
+  }
 }

@@ -34,6 +34,8 @@ export interface AdapterParts {
   /** Where a body of unknown length waits. */
   spool: SpoolDisk
   spooled: SpooledResponses
+  /** True if the server for ledgers is known to be running. */
+  runsServer?(): boolean
   /** Returns the options of the http adapter in force, or null if the program has none. */
   findOptions(): Promise<Partial<AdapterOptions> | null>
   /** Returns the header with the stand-in for an address, if this node can give one. */

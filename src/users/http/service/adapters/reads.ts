@@ -1,6 +1,7 @@
 /**
  * Runs a request for an adapted server as a read, on this node alone. An unsigned one goes on to a ledger if the option
- * `writes` names its path, or if the read has changed the state (writing-reads.ts).
+ * `writes` names its path, if the read has changed the state (writing-reads.ts), or if the adapter defers it to the server
+ * for ledgers, whose memory it may need.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
@@ -8,6 +9,7 @@ import { measureOutput, roomForAnswer } from '../../../../adapters/budget.ts'
 import { headerOf } from '../../../../adapters/http/headers.ts'
 import {
   AS_HEAD,
+  DEFERRED,
   encodeRequest,
   encodeResponse,
   FIRST_PART,
@@ -15,6 +17,7 @@ import {
   type Header,
   type HttpRequest,
   type HttpResponse,
+  MAY_DEFER,
   PART,
   SAVES_LATE,
   STARTING,
@@ -22,6 +25,7 @@ import {
 } from '../../../../adapters/http/message.ts'
 import { describeWrites, readMarks, WROTE, withoutNewIds } from '../../../../adapters/http/read-verdict.ts'
 import type { RequestAnswer } from '../../../../base/model/index.ts'
+import { WIRE } from '../../../../base/model/wire.ts'
 import { readAnswerOf } from '../../api/answers.ts'
 import { checkSignature, chooseTime, encodeSignedRead, parseReadExpiry } from '../../api/credentials.ts'
 import { createRetryKey, parseRetryKey } from '../../api/one-time.ts'
@@ -36,7 +40,7 @@ const READS_FOR_A_START = 8
 const START_PAUSE_MS = 100
 /** Many servers have no handler for HEAD, and answer with these. One that routes by method and path says 404. */
 const WITHOUT_HEAD = [404, 405, 501]
-/** A page that has only set a cookie is served as a read if no ledger closes in this time. */
+/** A page that has written nothing is served as a read if no ledger closes in this time. */
 const CLOSE_MS = 5000
 /** Ends the keys that the node gives to reads. A repetition skips the read, which would see its first attempt's write. */
 const KEY_END = '-read'
@@ -44,7 +48,8 @@ const REPEATED: HttpResponse = { status: 405, headers: [WRITES, [WROTE, '']], bo
 const SIGNED_WRITE = 'this request changes the state, which a signed read cannot: send a signed request'
 const SIGNED_ONLY =
   'this request needs a ledger, and the network takes only signed requests, unless a program with "onetimeusers": true is deployed'
-const TOO_MANY = 'pages that write have been asked for too often from this address: wait as long as Retry-After says'
+const TOO_MANY =
+  'pages that take a ledger have been asked for too often from this address: wait as long as Retry-After says'
 
 export async function read(parts: AdapterParts, call: Call, body: Buffer): Promise<void> {
   const { exchange, credentials, route } = call
@@ -71,7 +76,24 @@ export async function read(parts: AdapterParts, call: Call, body: Buffer): Promi
       await delay(START_PAUSE_MS)
     }
   }
-  const answer = await (exchange.method === 'HEAD' ? readHead(readPart, route) : readPart(FIRST_PART))
+  const readFirst = (own: Header[]) =>
+    exchange.method === 'HEAD' ? readHead(readPart, own) : readPart(FIRST_PART, own)
+  let answer = await readFirst([...route, ...offerLedger(parts, call)])
+  if (hasHeader(answer, DEFERRED)) {
+    const deferred = defer(parts, call, given)
+    const agreed = await unlessHalted(parts, deferred)
+    if (agreed !== null && agreed.kind !== 'error' && toResponse(agreed).status < 502)
+      return await send(exchange, agreed)
+    // A server for reads lacks the sessions. Its success is as good, as for a large download, but its refusal means nothing.
+    answer = await readFirst(route)
+    if (answer?.kind === 'error' || !isSuccess(toResponse(answer))) return await send(exchange, await deferred)
+    const page = toResponse(answer)
+    const headers = page.headers.filter(([name]) => name !== 'set-cookie')
+    const part = findPart(headers)
+    if (part !== null) return await sendParts(exchange, { ...page, headers }, part, readPart, parts.spooled)
+    if (readMarks(page).cause === 'state') return await send(exchange, await deferred)
+    return await sendResponse(exchange, { ...page, headers })
+  }
   if (answer?.kind === 'error') return await send(exchange, answer)
   const first = toResponse(answer)
   const marks = readMarks(first)
@@ -80,6 +102,49 @@ export async function read(parts: AdapterParts, call: Call, body: Buffer): Promi
   if (part !== null) return await sendParts(exchange, first, part, readPart, parts.spooled)
   if (marks.cause === null) return await sendResponse(exchange, first)
   await finishRead(parts, call, given, first)
+}
+
+const isSuccess = ({ status }: HttpResponse): boolean => status < 300 || status === 304
+
+const isSignedOnly = ({ node }: AdapterParts, { exchange }: Call): boolean =>
+  node.facts().signedOnly && exchange.integration === undefined && !node.invitesOneTimeUsers()
+
+function offerLedger(parts: AdapterParts, call: Call): Header[] {
+  const isPossible = call.credentials === null && parts.node.facts().wireVersion >= WIRE.stayingServers
+  if (!isPossible || isSignedOnly(parts, call)) return []
+  // A HEAD needs the server for reads, where a GET can stand in for it.
+  const sparesStart = call.exchange.method !== 'HEAD' && parts.runsServer?.() === true
+  return [[MAY_DEFER, sparesStart ? 'running' : 'maybe']]
+}
+
+/** Pages must not use up the rate of the address's forms. */
+function submitRead(parts: AdapterParts, call: Call, body: Buffer): Promise<RequestAnswer | null> {
+  const key = parseRetryKey(createRetryKey(parts.node.now(), false).text + KEY_END)
+  return request(parts, call, body, { key, account: `reads of ${call.exchange.address}` })
+}
+
+async function defer(parts: AdapterParts, call: Call, given: HttpRequest): Promise<RequestAnswer | null> {
+  const budget = parts.writing.budgetOf(call.exchange.address)
+  if (budget.left <= 0) throw new HttpError(429, 'too_many', TOO_MANY, { retryAfterMs: budget.debtMs + 1000 })
+  budget.borrow(BUDGET.perRequest + encodeRequest(given).length)
+  try {
+    const answer = await submitRead(parts, call, given.body)
+    budget.borrow(answer?.payload.length ?? 0)
+    return answer
+  } catch (error) {
+    if (isVoid(error)) budget.borrow(BUDGET.perVoid)
+    throw error
+  }
+}
+
+/** Returns null if the request fails, or if no ledger closes for some seconds. */
+async function unlessHalted({ node }: AdapterParts, running: Promise<RequestAnswer | null>) {
+  const { seq } = node.facts().ledger
+  const halted = delay(CLOSE_MS, null, { ref: false }).then(() => (node.facts().ledger.seq === seq ? null : running))
+  return await Promise.race([running, halted]).catch((error: unknown) => {
+    if (error instanceof HttpError) return null
+    throw error
+  })
 }
 
 /** If the server has no handler for HEAD, its GET stands in, as monitors need. A GET that writes must not. */
@@ -101,7 +166,7 @@ const isVoid = (error: unknown): boolean => error instanceof HttpError && error.
 
 /** Serves a read that asks for a ledger. `first` is what the adapter has answered. */
 async function finishRead(parts: AdapterParts, call: Call, given: HttpRequest, first: HttpResponse): Promise<void> {
-  const { node, writing } = parts
+  const { writing } = parts
   const { exchange, credentials, route } = call
   const { address, method, path } = exchange
   const [marks, budget] = [readMarks(first), writing.budgetOf(address)]
@@ -110,7 +175,7 @@ async function finishRead(parts: AdapterParts, call: Call, given: HttpRequest, f
     method,
     headers: given.headers,
     isSigned: credentials !== null,
-    isSignedOnly: node.facts().signedOnly && exchange.integration === undefined && !node.invitesOneTimeUsers(),
+    isSignedOnly: isSignedOnly(parts, call),
     isLarge: measureOutput(encodeResponse(first)) > roomForAnswer(),
     leftBytes: budget.left
   })
@@ -124,11 +189,7 @@ async function finishRead(parts: AdapterParts, call: Call, given: HttpRequest, f
     budget.borrow(Math.min(weight * bytes, action === 'ledger' ? Infinity : Math.max(0, budget.left - BUDGET.reserved)))
   charge(BUDGET.perRequest + encodeRequest(given).length + first.body.length)
   const own = headerOf(first.headers, SAVES_LATE[0]) === undefined ? route : [...route, SAVES_LATE]
-  const submit = () => {
-    const key = parseRetryKey(createRetryKey(node.now(), false).text + KEY_END)
-    // Pages must not use up the rate of the address's forms.
-    return request(parts, { ...call, route: own }, given.body, { key, account: `reads of ${address}` })
-  }
+  const submit = () => submitRead(parts, { ...call, route: own }, given.body)
   // A server that has restarted alone may differ once, and then all restart. Browsers do not repeat a void request, so
   // the node does. A caller's key must go on naming the one attempt.
   const running = submit().catch((error: unknown) => {
@@ -145,12 +206,7 @@ async function finishRead(parts: AdapterParts, call: Call, given: HttpRequest, f
     }
   )
   if (action === 'ledger') return await send(exchange, await running)
-  const { seq } = node.facts().ledger
-  const halted = delay(CLOSE_MS, null, { ref: false }).then(() => (node.facts().ledger.seq === seq ? null : running))
-  const answer = await Promise.race([running, halted]).catch((error: unknown) => {
-    if (error instanceof HttpError) return null
-    throw error
-  })
+  const answer = await unlessHalted(parts, running)
   await (answer === null ? sendResponse(exchange, first) : send(exchange, answer))
 }
 

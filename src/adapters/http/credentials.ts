@@ -1,0 +1,38 @@
+/**
+ * Recognises logins, and the requests that depend on one. A session may live in the server's memory, which only the server
+ * for ledgers has. These are guesses by names, so nothing that is saved may depend on them.
+ */
+import type { Header, HttpRequest, HttpResponse } from './message.ts'
+
+const CREDENTIAL_HEADER = /cookie|auth|token|session|secret|api-?key|[-_]key$|^anki-sync$/
+const CREDENTIAL_FIELD = /[?&][\w.-]*(auth|token|session|sid|key)[\w.-]*=/i
+const LOGIN_PATH = /^[^?]*(log[-_]?(in|on|out)|sign[-_]?(in|out)|auth(?!or)|session|token)/i
+const PASSWORD_FIELD = /(pass(word|wd|phrase)?|pwd?)(%5D|\])?("\s*:|=|"\r\n)/i
+const LOGIN_BYTES_MAX = 4096
+/** A shorter value is a preference or a counter, and no id. */
+const ID_LENGTH_MIN = 8
+const COOKIE = /^\s*([^=;\s]+)\s*=\s*([^;]*)/
+const DELETION = /;\s*(max-age=(0|-\d+)\s*(;|$)|expires=[^;]*19[67]\d)/i
+
+const valuesOf = (headers: Header[], wanted: string): string[] =>
+  headers.flatMap(([name, value]) => (name === wanted ? value : []))
+
+export function hasCredentials({ headers, target }: HttpRequest): boolean {
+  return headers.some(([name]) => CREDENTIAL_HEADER.test(name)) || CREDENTIAL_FIELD.test(target)
+}
+
+/** True if the response sets an id in a cookie that the caller has not sent. */
+export function setsFirstCookie(request: HttpRequest, response: HttpResponse): boolean {
+  const sent = valuesOf(request.headers, 'cookie')
+    .flatMap((header) => header.split(';'))
+    .map((pair) => COOKIE.exec(pair)?.[1])
+  return valuesOf(response.headers, 'set-cookie').some((cookie) => {
+    const [, name, value = ''] = COOKIE.exec(cookie) ?? []
+    return value.length >= ID_LENGTH_MIN && !sent.includes(name) && !DELETION.test(cookie)
+  })
+}
+
+export function isLogin(request: HttpRequest, response: HttpResponse): boolean {
+  const hasPassword = request.body.length <= LOGIN_BYTES_MAX && PASSWORD_FIELD.test(request.body.toString('latin1'))
+  return hasPassword || LOGIN_PATH.test(request.target) || setsFirstCookie(request, response)
+}

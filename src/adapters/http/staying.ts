@@ -1,0 +1,309 @@
+/**
+ * Lets a server keep its memory from ledger to ledger, and still brings its late saves into the ledger of their request.
+ * Only a stop shows for sure that a server has saved all, and a stop destroys its memory. So the adapter learns how it
+ * saves (save-habits.ts), in three ways:
+ *
+ * - A rehearsal. A server that has started in this ledger has no memory to lose. After its first writes it is drained and
+ *   stopped, the ledger is undone, and the second run knows the result.
+ * - A look ahead. After a write, the timers of the next seconds run at once. That makes the server's monotonic clock
+ *   gain, so a route gets only a few looks that find nothing.
+ * - Waiting. Timers also run between requests, and the server is stopped before a restart. A write at such a time is
+ *   taken for a late save if some confirmed write had saved nothing.
+ *
+ * Until it has learnt of a late save, a kill loses what the bare server would lose. The evidence for a stop must be strong,
+ * because many servers write something as they end, and each stop logs their users out.
+ *
+ * Invariant: each decision follows from the state and from the ledgers since the server's start, so nodes that have started
+ * it together decide alike. A node that has restarted alone may differ, and then all restart.
+ */
+import { MEMORY_LINE, type ServerMemory } from '../../base/model/server-memory.ts'
+import { running } from '../../sdk/node/ledger-secrets.ts'
+import { marks } from '../../sdk/node/marks.ts'
+import type { AdapterOptions } from '../options.ts'
+import { retries } from '../undo-request.ts'
+import { world } from '../world.ts'
+import { isLogin } from './credentials.ts'
+import { DRAIN_MS, type LateWrites, mustSave, PROBE_MS, STAYS_BUSY, WALL_MS } from './late-writes.ts'
+import type { HttpRequest, HttpResponse } from './message.ts'
+import { type Habit, SaveHabits } from './save-habits.ts'
+import type { WebServer } from './server.ts'
+import { isMeantToRead } from './writing-paths.ts'
+
+/** One look ahead. It covers the usual delays of a debounced save. */
+const LOOK_MS = 5000
+const WALL_STEP_MS = 250
+/** How many looks in a row may find nothing on one route: at first, and once one has found a save. */
+const VAIN_LOOKS = { first: 3, later: 16 }
+const ROUTES_MAX = 64
+/** Before a restart, timers run this far for a write that is still unsaved. */
+const LAST_DRAIN_MS = 15 * 60_000
+const IDLE_MS_MIN = 500
+
+/** A request that the server has confirmed in this ledger. */
+interface Confirmed {
+  route: string
+  /** False for a login or a GET, which may well have nothing to save. */
+  isWrite: boolean
+  isSaved: boolean
+  message: typeof marks.current
+}
+
+/** What a rehearsal leaves for the next run of its ledger. */
+interface Rehearsed {
+  kind: 'rehearsed'
+  habits: Habit[]
+}
+
+/** A segment with a digit is taken for an id. */
+const routeOf = ({ method, target }: HttpRequest): string =>
+  `${method} ${target
+    .replace(/\?.*/, '')
+    .split('/', 8)
+    .map((part) => (/\d/.test(part) ? '*' : part.slice(0, 32)))}`
+
+const isUnsavedWrite = ({ isWrite, isSaved }: Confirmed): boolean => isWrite && !isSaved
+
+export class Staying {
+  private readonly options: AdapterOptions
+  private readonly stateDir: string
+  private readonly late: LateWrites
+  #habits: SaveHabits | null = null
+  #confirmed: Confirmed[] = []
+  /** The looks that each route has left, in this run of the server. */
+  readonly #looks = new Map<string, number>()
+  #hasConfirmed = false
+  #holdsLogin = false
+  #holdsUnsaved = false
+  #toldMemory: ServerMemory = 'none'
+  #confirmedAtMs = 0
+  #idleMs = IDLE_MS_MIN
+
+  constructor(options: AdapterOptions, stateDir: string, late: LateWrites) {
+    this.options = options
+    this.stateDir = stateDir
+    this.late = late
+  }
+
+  /** Nodes below wire version 11 neither send a session's GETs to this server, nor let it save before they stop. */
+  get #isOffered(): boolean {
+    return running.facts?.httpRefusals === 1
+  }
+
+  get stopsEachLedger(): boolean {
+    return this.options.shutdown ?? !this.#isOffered
+  }
+
+  /** True if this ledger has begun with a shutdown that has saved. */
+  get followsSave(): boolean {
+    return this.#learnt.savedAtMs !== undefined && this.#learnt.savedAtMs === running.facts?.timems
+  }
+
+  /** `"shutdown": false` says that the server needs no watching. */
+  get isWatching(): boolean {
+    return this.options.shutdown === undefined && !this.stopsEachLedger
+  }
+
+  /** True if a write of this ledger has saved nothing at once. */
+  get hasUnsaved(): boolean {
+    return this.#confirmed.some(isUnsavedWrite)
+  }
+
+  get #learnt(): SaveHabits {
+    this.#habits ??= SaveHabits.read(this.stateDir)
+    return this.#habits
+  }
+
+  /** A new program may save in another way. */
+  forget(): void {
+    this.#habits = new SaveHabits()
+  }
+
+  noteStart(): void {
+    this.#looks.clear()
+    this.#hasConfirmed = this.#holdsLogin = this.#holdsUnsaved = false
+  }
+
+  /** @param isSaved tells whether the request has written data */
+  noteResponse(request: HttpRequest, response: HttpResponse, isSaved: () => boolean): void {
+    if (response.status >= 400 || !mustSave(request, this.options)) return
+    const isOfLogin = isLogin(request, response)
+    const isWrite = !isOfLogin && !isMeantToRead(this.options.reads, request)
+    const confirmed = { route: routeOf(request), isWrite, isSaved: isSaved(), message: marks.current }
+    this.#confirmed.push(confirmed)
+    if (isWrite && confirmed.isSaved) this.#learnt.add('at-once')
+    this.#hasConfirmed = true
+    this.#holdsLogin ||= isOfLogin && !confirmed.isSaved
+    this.#confirmedAtMs = running.facts?.timems ?? 0
+    this.#idleMs = IDLE_MS_MIN
+  }
+
+  /**
+   * Lets the server save what it has confirmed in this ledger. Returns false if it must be stopped for that.
+   *
+   * @param isNew the ledger can be undone without any loss
+   */
+  async awaitSaves(server: WebServer, isNew: boolean): Promise<boolean> {
+    const [confirmed, habits] = [this.#confirmed, this.#learnt]
+    const [first] = confirmed
+    if (first === undefined) return true
+    const { hasUnsaved } = this
+    if (this.isWatching && isNew && retries.areOffered && !habits.has('stop') && this.#findRehearsed() === undefined)
+      await this.#rehearse(server, first)
+    if (this.isWatching && hasUnsaved && habits.has('stop')) return false
+    const hasSaved = (this.isWatching || this.options.linger !== undefined) && (await this.#lookAhead(server))
+    if (hasUnsaved && !hasSaved && this.#isOffered) {
+      habits.add('memory')
+      this.#holdsUnsaved = true
+    }
+    return true
+  }
+
+  /** Call this first in each ledger. Further calls do no harm. */
+  beginLedger(): void {
+    for (const habit of this.#findRehearsed()?.habits ?? []) this.#learnt.add(habit)
+  }
+
+  /** True if this ledger without requests is to run the server's timers. The pauses double, so that rest costs little. */
+  isDueWhenIdle(): boolean {
+    const idleMs = (running.facts?.timems ?? 0) - this.#confirmedAtMs
+    if (!this.isWatching || !this.#hasConfirmed || idleMs < this.#idleMs) return false
+    this.#idleMs = 2 * idleMs
+    return world.findFirstTimer(idleMs) !== null
+  }
+
+  /** The server has written between two ledgers. */
+  noteOverdue(): void {
+    if (!this.#holdsUnsaved) return
+    const habits = this.#learnt
+    this.#holdsUnsaved = false
+    this.#looks.clear()
+    // Beside a server that saves at once, this may be a background job, which is worth neither a stop nor real time.
+    if (!habits.has('at-once')) habits.add(habits.has('wall-clock') ? 'stop' : 'wall-clock')
+    habits.add('timer')
+  }
+
+  /** Stops the server before a restart. Returns the file if that may have been a late save which it cannot act on. */
+  async stopForRestart(server: WebServer): Promise<string | null> {
+    const habits = this.#learnt
+    const findSave = await this.late.watchSaves()
+    const isUnsaved = async () => this.#holdsUnsaved && (await findSave()) === null
+    await this.late.drain(server, async () => false)
+    for (let ms = 0; ms < LAST_DRAIN_MS && !habits.has('at-once') && (await isUnsaved()); ms += DRAIN_MS)
+      world.runAhead(DRAIN_MS, 'monotonic')
+    await this.late.terminate(server)
+    const path = this.#hasConfirmed ? await findSave() : null
+    if (path === null) return null
+    habits.savedAtMs = running.farewellMs
+    if (!this.#holdsUnsaved) return null
+    this.#holdsUnsaved = false
+    if (habits.has('at-once')) return path
+    habits.add('stop')
+    return null
+  }
+
+  /**
+   * Records what has been learnt, and tells the node what a restart would cost.
+   *
+   * @param isKept the server's memory is still there, or is lost only by the node's restart
+   */
+  endLedger(isKept: boolean): void {
+    const habits = this.#learnt
+    this.#confirmed = []
+    if (running.farewellMs === undefined) habits.savedAtMs = undefined
+    if (habits.has('stop')) habits.add('memory')
+    habits.write(this.stateDir)
+    if (!isKept) this.noteStart()
+    const memory = this.#describeMemory()
+    if (memory !== this.#toldMemory) console.error(`${MEMORY_LINE}${memory}`)
+    this.#toldMemory = memory
+  }
+
+  #describeMemory(): ServerMemory {
+    if (this.#holdsUnsaved) return 'unsaved'
+    if (this.#holdsLogin) return 'logins'
+    return this.#hasConfirmed ? 'saved' : 'none'
+  }
+
+  #findRehearsed(): Rehearsed | undefined {
+    return retries.findings<Rehearsed>().find(({ kind }) => kind === 'rehearsed')
+  }
+
+  /** Never resolves, because the node runs the ledger again. */
+  async #rehearse(server: WebServer, { message }: Confirmed): Promise<never> {
+    const habits = await this.#tryTimers(server)
+    const findSave = await this.late.watchSaves()
+    const wasQuiet = await server.settle(this.options.timeout * 1000)
+    if (wasQuiet && !(await this.late.terminate(server))) await this.late.refuse(server, STAYS_BUSY)
+    const neverSavesAtOnce = this.hasUnsaved && !this.#learnt.has('at-once')
+    if (neverSavesAtOnce && !habits.includes('timer') && (await findSave()) !== null) habits.push('stop')
+    await server.kill()
+    return await retries.undoAtEnd({ kind: 'rehearsed', habits } satisfies Rehearsed, message)
+  }
+
+  /** A timer that writes again without a request in between may be a background job. */
+  async #tryTimers(server: WebServer): Promise<Habit[]> {
+    if (this.options.linger !== undefined) {
+      const hasSaved = await this.#saves(() => world.pass(this.options.linger ?? 0))
+      return hasSaved ? ['timer'] : []
+    }
+    const { hasUnsaved } = this
+    const runs = (ms: number, clocks: 'monotonic' | 'both') => this.#saves(() => world.runAhead(ms, clocks))
+    const findSave = await this.late.watchSaves()
+    await this.late.awaitRealTimers(server, async () => hasUnsaved && (await findSave()) === null)
+    let found: Habit[] = []
+    if ((await findSave()) !== null || (await runs(LOOK_MS, 'monotonic'))) found = ['timer']
+    else if (await runs(DRAIN_MS - LOOK_MS, 'monotonic')) found = hasUnsaved ? ['timer'] : ['timer', 'slow-timer']
+    else if (await this.#saves(() => world.skip(WALL_MS))) found = ['timer', 'wall-clock']
+    if (found.length > 0) return hasUnsaved || !(await runs(DRAIN_MS, 'both')) ? found : []
+    if (!hasUnsaved || this.#learnt.has('at-once')) return []
+    const savesTooLate = (await runs(PROBE_MS, 'both')) && !(await runs(PROBE_MS, 'both'))
+    return savesTooLate || !server.isAlive ? ['stop'] : []
+  }
+
+  /** Runs the timers by which the server may save this ledger's requests. Returns true if one has written. */
+  async #lookAhead(server: WebServer): Promise<boolean> {
+    const [confirmed, habits, { linger }] = [this.#confirmed, this.#learnt, this.options]
+    if (linger !== undefined) return await this.#saves(() => world.pass(linger))
+    const looksOf = (route: string) => this.#looks.get(route) ?? (this.#looks.size < ROUTES_MAX ? VAIN_LOOKS.first : 0)
+    const hopeful = confirmed.filter(({ route }) => looksOf(route) > 0)
+    if (hopeful.length === 0 && !habits.has('timer')) return false
+    if (world.findFirstTimer(habits.has('timer') ? DRAIN_MS : LOOK_MS) === null) return false
+    const findSave = await this.late.watchSaves()
+    const lacksSave = async () => (await findSave()) === null
+    const hasUnsaved = hopeful.some(isUnsavedWrite)
+    await this.late.awaitRealTimers(server, async () => hasUnsaved && (await lacksSave()))
+    world.runAhead(LOOK_MS, 'monotonic')
+    const looksFar = hasUnsaved ? habits.has('timer') : hopeful.length > 0 && habits.has('slow-timer')
+    if (looksFar && (await lacksSave())) await this.#runUntilSaved(lacksSave)
+    const waits = habits.has('wall-clock') && hopeful.length > 0
+    for (let ms = 0; waits && ms < WALL_MS && world.findFirstTimer(WALL_MS) !== null; ms += WALL_STEP_MS) {
+      if (!(await lacksSave())) break
+      world.skip(WALL_STEP_MS)
+      world.owe(WALL_STEP_MS)
+    }
+    await server.settle(this.options.timeout * 1000)
+    const hasSaved = !(await lacksSave())
+    if (hasSaved) habits.add('timer')
+    for (const route of new Set(hopeful.map(({ route }) => route)))
+      this.#looks.set(route, hasSaved ? VAIN_LOOKS.later : looksOf(route) - 1)
+    return hasSaved
+  }
+
+  /** Each run ends at its last timer, so it takes the next one too. */
+  async #runUntilSaved(lacksSave: () => Promise<boolean>): Promise<void> {
+    for (let ms = 0; ms < DRAIN_MS && (await lacksSave());) {
+      const firstMs = world.findFirstTimer(DRAIN_MS - ms)
+      if (firstMs === null) return
+      const stepMs = Math.max(firstMs + 1, LOOK_MS)
+      world.runAhead(stepMs, 'monotonic')
+      ms += stepMs
+    }
+  }
+
+  /** True if the server writes data during this work. */
+  async #saves(work: () => unknown): Promise<boolean> {
+    const findSave = await this.late.watchSaves()
+    await work()
+    return (await findSave()) !== null
+  }
+}

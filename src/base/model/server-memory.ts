@@ -1,0 +1,17 @@
+/**
+ * The http adapter tells its node on standard error what its server's memory holds, whenever that changes:
+ * - none: no request has been confirmed since its start.
+ * - saved: each has saved something, and may yet save more.
+ * - logins: a login has saved nothing.
+ * - unsaved: another write has saved nothing.
+ */
+export const SERVER_MEMORIES = ['none', 'saved', 'logins', 'unsaved'] as const
+export type ServerMemory = (typeof SERVER_MEMORIES)[number]
+
+export const MEMORY_LINE = '[adapter] Memory: '
+
+/** Returns the last report in this text. */
+export function findServerMemory(printed: string): ServerMemory | undefined {
+  const at = printed.lastIndexOf(MEMORY_LINE)
+  return at < 0 ? undefined : SERVER_MEMORIES.find((word) => printed.startsWith(word, at + MEMORY_LINE.length))
+}

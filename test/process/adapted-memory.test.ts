@@ -1,0 +1,112 @@
+/** With no options, a server's memory lasts, unless it must be stopped for a save. */
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { loadConfig } from '../../src/config/index.ts'
+import { brief, openAdapted } from '../helpers/adapted.ts'
+import { skipFor } from '../helpers/needs.ts'
+import { findTracingLack } from '../helpers/tracing-lack.ts'
+
+const DEFERRED = 'hp-deferred: 1'
+const page = (path: string, ...headers: string[]) => [`GET ${path}`, 'hp-may-defer: maybe', ...headers, ''].join('\n')
+
+/** @param answer an expression of `url`, `method`, `headers` and `response` */
+async function open(setup: string, answer: string) {
+  const app = `
+const fs = require('fs')
+let count = 0
+${setup}
+require('http').createServer(({ url, method, headers }, response) => response.end(String(${answer}))).listen(3000)`
+  const opened = await openAdapted({ adapter: 'http', binary: 'node', binargs: ['bin/app.js'] }, { 'bin/app.js': app })
+  /** Sends each message in a ledger of its own. */
+  async function ask(...messages: string[]): Promise<string[]> {
+    const answers: string[] = []
+    for (const message of messages) answers.push(...(await opened.send([message])).answers.map(brief))
+    return answers
+  }
+  return { ...opened, ask }
+}
+
+describe('a server with no options', skipFor(findTracingLack()), () => {
+  it('keeps the parts of an upload, answers the pages itself, and reports a restart', async () => {
+    const finish = "url === '/finish' ? fs.writeFileSync('file', parts.join()) : parts.push(url)"
+    const { ask, read, send, fileOf, node } = await open('const parts = []', finish)
+    await ask('POST /first', 'POST /second', 'POST /finish')
+    expect(fileOf('file')).toBe('/first,/second')
+    expect(await read(page('/'))).toContain(DEFERRED)
+    expect(node.runner.lostMemory).toBeNull()
+    await send([], { minutes: 24 * 60 })
+    expect(node.runner.lostMemory).toContain('midnight')
+  })
+
+  it('keeps a login although it writes a file as it ends, and answers the pages of that user', async () => {
+    const junk = "process.on('SIGTERM', () => { fs.writeFileSync('stats', 'x'); process.exit() })"
+    const { ask, read, dir } = await open(junk, '++count')
+    expect(await ask('POST /api {"password": "a"}', 'GET /', 'POST /login')).toEqual(['200 1', '200 2', '200 3'])
+    expect(await read(page('/', 'cookie: id=1'))).toContain(DEFERRED)
+    expect(brief(await read(page('/')))).toBe('200 1')
+    expect(existsSync(join(dir, 'state/.hp-saves'))).toBe(false)
+  })
+
+  it('is stopped for a save on SIGTERM, keeps what a GET changes, and says so', async () => {
+    const setup = `count = fs.existsSync('count') ? Number(fs.readFileSync('count')) : 0
+      process.on('SIGTERM', () => { fs.writeFileSync('count', String(count)); process.exit() })`
+    const { ask, read, fileOf, node } = await open(setup, '++count')
+    expect(await ask('POST /', 'GET /redeem', 'POST /')).toEqual(['200 1', '200 2', '200 3'])
+    expect([fileOf('count'), node.runner.lostMemory]).toEqual(['3', expect.stringContaining('only when it is stopped')])
+    expect(await read(page('/redeem'))).toContain(DEFERRED)
+  })
+
+  it('learns of a save on SIGTERM at a restart, which no rehearsal in that ledger undoes', async () => {
+    const setup = `count = fs.existsSync('count') ? Number(fs.readFileSync('count')) : 0
+      process.on('SIGTERM', () => { fs.writeFileSync('count', String(count)); process.exit() })
+      setInterval(() => count = 0, 3600e3)`
+    const { ask, send, fileOf } = await open(setup, '++count')
+    await ask('GET /', 'POST /')
+    expect((await send(['POST /'], { renews: true })).answers.map(brief)).toEqual(['200 3'])
+    expect(fileOf('count')).toBe('3')
+  })
+
+  it('runs a long timer in a ledger without requests, and awaits it from then on', async () => {
+    const { ask, send, fileOf } = await open('', "void setTimeout(() => fs.writeFileSync('last', url), 20_000)")
+    await ask('GET /page', 'POST /a')
+    await send([], { minutes: 1 })
+    expect(fileOf('last')).toBe('/a')
+    await send(['POST /b'], { minutes: 2 })
+    expect(fileOf('last')).toBe('/b')
+  })
+
+  it('does not speed up the clock of a server that saves at once beside a background job', async () => {
+    const setup = "setInterval(() => fs.writeFileSync('job', String(++count)), 30_000)"
+    const { ask } = await open(setup, "(fs.writeFileSync('note', url), count)")
+    const answers = await ask(...Array<string>(12).fill('POST /note'))
+    expect(answers.at(-1)).toBe('200 0')
+  })
+
+  it('stays beside a database that it has locked for itself, with the same state on each node', async () => {
+    const setup = `const db = new (require('node:sqlite').DatabaseSync)('app.db')
+      db.exec('PRAGMA locking_mode=EXCLUSIVE; PRAGMA journal_mode=WAL; CREATE TABLE IF NOT EXISTS steps (number)')`
+    const answer = `[db.exec('INSERT INTO steps VALUES (1)') ?? ++count, db.prepare('SELECT count(*) n FROM steps').get().n]`
+    const [one, other] = [await open(setup, answer), await open(setup, answer)]
+    for (const count of [1, 2, 3]) {
+      const [first, second] = [await one.send(['POST /']), await other.send(['POST /'])]
+      expect([first.answers.map(brief), first.stateRoot]).toEqual([[`200 ${count},${count}`], second.stateRoot])
+    }
+    expect((await one.send(['POST /'], { continues: false })).answers.map(brief)).toEqual(['200 1,4'])
+  })
+
+  it('takes a pool that renews its connection for no late save', async () => {
+    const setup = `const connect = () => new (require('node:sqlite').DatabaseSync)('app.db')
+      let db = connect()
+      db.exec('PRAGMA journal_mode=WAL; CREATE TABLE IF NOT EXISTS users (name)')
+      setInterval(() => { db.close(); db = connect() }, 3600e3)`
+    const { ask } = await open(setup, "(db.prepare('SELECT * FROM users').get(), ++count)")
+    expect(await ask('POST /ada', 'POST /ada')).toEqual(['200 1', '200 2'])
+  })
+
+  it('is stopped after each ledger while nodes of release 0.13 may take part', async () => {
+    const { send, dir } = await open('', '++count')
+    const config = { ...(await loadConfig(dir)).consensus, wireVersion: 10 }
+    for (const _ of [1, 2]) expect((await send(['POST /'], { config })).answers.map(brief)).toEqual(['200 1'])
+  })
+})
