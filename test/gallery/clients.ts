@@ -49,7 +49,7 @@ export const git: ClientVisit = {
   name: 'git',
   runtime: 'C, by CGI',
   tools: ['git', 'apt-get'],
-  departure: 'maxbody, reads, shutdown, timeout; no keepalives, kept packs or automatic gc',
+  departure: 'maxbody, reads, timeout; no keepalives, kept packs or automatic gc',
   async drive(site, { dir, run }) {
     const urlOf = (node: number) => `${site.originOf(node).replace('//', `//${USER}:${PASSWORD}@`)}/git/project.git`
     const push = async (node: number) => {

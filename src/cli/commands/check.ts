@@ -287,7 +287,7 @@ export function addCheckCommand(program: Command): void {
   command
     .argument('<program>', 'an executable, a project folder, a folder as for hpdevkit, or an example')
     .description(
-      'Check that a contract is deterministic: run it in two different environments, and report why its results differ. For an adapted program, also find the settings that it needs, and those that make it quicker.'
+      'Check that a contract is deterministic: run it in two different environments, and report why its results differ. For an adapted program, also find the settings that it needs.'
     )
     .option('--input <text>', "an input; may be repeated (default: the project's sample, or hello)", collectInput)
     .option('--inputs <file>', 'a file with one input on each line')

@@ -42,7 +42,7 @@ async function open(options: object = {}, keys: object = {}) {
 
 describe('the files of an adapted server', { ...NEEDS_TRACER, timeout: 300_000 }, () => {
   it('keep the times of their changes in reads, after a restart and after an undo', async () => {
-    const { ask, look, send, read, state, commit, node } = await open()
+    const { ask, look, send, read, state, commit, node } = await open({ shutdown: true })
     writeFileSync(join(state, 'old'), '')
     await commit()
     await send([])

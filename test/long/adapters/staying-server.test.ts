@@ -96,12 +96,13 @@ it('loses nothing by failed requests, a crash of one node, a backup and a clean 
 
 it('a lone node restarts its server only once, and the page after a write needs no start', LONG, async () => {
   const { cluster, call } = await open(1)
-  expect([await call('POST /login'), await call('POST /count')]).toEqual(['200', '200 1'])
+  expect([await call('POST /login'), await call('POST /files/one')]).toEqual(['200', '200'])
   await cluster.node(0).kill()
   await cluster.node(0).start()
   await cluster.waitUntilReady()
+  await call('POST /login')
   for (const count of [1, 2, 3, 4]) {
-    expect(await call('POST /count')).toBe(`200 ${count}`)
+    expect(await call('GET /count')).toBe(`200 ${count}`)
     await cluster.waitUntilSettled()
   }
   const anonymous = await fetch(new URL('/where', cluster.node(0).userUrl.replace('ws', 'http')))
