@@ -8,7 +8,7 @@
 export const SERVER_MEMORIES = ['none', 'saved', 'logins', 'unsaved'] as const
 export type ServerMemory = (typeof SERVER_MEMORIES)[number]
 
-export const MEMORY_LINE = '[adapter] Memory: '
+export const MEMORY_LINE = "[adapter] Note: the server's memory is: "
 
 /** Returns the last report in this text. */
 export function findServerMemory(printed: string): ServerMemory | undefined {
