@@ -13,6 +13,7 @@ const BENCHES: Record<string, () => Promise<unknown>> = {
   bank: () => import('./bank/index.ts'),
   drift: () => import('./bank/drift.ts'),
   events: () => import('./events.ts'),
+  files: () => import('./files/index.ts'),
   idle: () => import('./idle.ts'),
   import: () => import('./import.ts'),
   load: () => import('./load/index.ts'),
