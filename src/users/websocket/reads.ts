@@ -110,7 +110,12 @@ export class PrototypeReads {
     length.writeUInt32BE(pieces.reduce((sum, piece) => sum + piece.length, 0))
     const message = Buffer.concat([head, Uint8Array.of(ANSWERED), length, ...pieces])
     return new Promise((resolve) => {
-      if (!this.#answer(head, this.#downloadSeq, message, () => resolve(true))) resolve(false)
+      const sent = (): void => {
+        // Freeing it at once spares V8 a collection of its whole heap every few parts. A small one lies in a shared pool.
+        if (message.length > Buffer.poolSize && !this.link.signal.aborted) message.buffer.transfer(0)
+        resolve(true)
+      }
+      if (!this.#answer(head, this.#downloadSeq, message, sent)) resolve(false)
     })
   }
 
