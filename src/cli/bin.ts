@@ -20,6 +20,10 @@ const compiled: typeof import('./start/compiled.ts') = require('./start/compiled
 // default of four threads, synced writes to disk would queue behind each other.
 if (process.env.UV_THREADPOOL_SIZE === undefined) process.env.UV_THREADPOOL_SIZE = '16'
 
+// Without this flag, V8 collects the whole heap after each 64 MB of buffers, which took a third of an upload's CPU time.
+// The flags are part of the code cache's name, so it is set before that is loaded.
+if (isNode) require('node:v8').setFlagsFromString('--external-memory-accounted-in-global-limit')
+
 /**
  * A node saves the first code cache once it has compiled nearly all the code that it needs. It adds to an existing one
  * later, because saving takes a tenth of a second from a node that catches up.

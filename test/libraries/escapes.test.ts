@@ -1,6 +1,8 @@
 import { spawnSync } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
+import { encodeFrame } from '../../src/base/codec/frames.ts'
 import { PACKAGE_DIR } from '../../src/base/util/package.ts'
 import { splitMessages } from '../../src/sdk/node/framing.ts'
 import { needsLanguage } from '../helpers/projects.ts'
@@ -41,4 +43,16 @@ list(_split_messages(b"\\x1ea request " + b"\\\\n" * 100_000 + b"\\n"))
 sys.setprofile(None)
 print(len(calls))`
   expect(runPython(script)).toBeLessThan(10_000)
+})
+
+it('long payloads keep their bytes, wherever the special ones lie in a word', () => {
+  const special = WORDS.slice(0, 1400).join('a').replaceAll('n', '\n').replaceAll('s', '\x1e')
+  const random = randomBytes(5000).toString('latin1')
+  for (const text of [special, random].flatMap((each) => [0, 1, 2, 3].map((cut) => each.slice(cut)))) {
+    const payload = Buffer.from(`x${text}`, 'latin1').subarray(1)
+    const frame = Buffer.from(encodeFrame({ id: 'a', kind: 'request', payload })).toString('latin1')
+    const escaped = text.replaceAll('\\', '\\\\').replaceAll('\n', '\\n').replaceAll('\x1e', '\\s')
+    expect(frame).toBe(`\x1ea request ${escaped}\n`)
+    expect([...splitMessages(frame)]).toMatchObject([{ payload: text }])
+  }
 })

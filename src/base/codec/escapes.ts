@@ -1,6 +1,6 @@
 /**
- * Escapes RS, LF and backslash in a frame's payload (protocols/messages.md). Every byte of an upload or a download
- * passes here, so the loops use a table, and a payload without escapes is copied whole. Browsers load this file.
+ * Escapes RS, LF and backslash in a frame's payload (protocols/messages.md). Every byte of an upload passes here, so the
+ * loops take four bytes at once, and a payload without escapes is copied whole. Browsers load this file.
  */
 
 export const START = 0x1e
@@ -19,10 +19,28 @@ for (const [byte, letter] of [
   UNESCAPED[letter] = byte
 }
 
+/** For a shorter payload, a view costs more than it saves. */
+const WORDS_FROM_BYTES = 1024
+/** How many of two bytes are special, by both as one number. */
+const SPECIALS = new Uint8Array(65_536)
+for (const special of [START, END, ESCAPE]) {
+  for (let other = 0; other < 256; other++) {
+    for (const pair of [256 * special + other, 256 * other + special]) SPECIALS[pair] = (SPECIALS[pair] as number) + 1
+  }
+}
+
+const countSpecials = (word: number): number => (SPECIALS[word & 0xffff] as number) + (SPECIALS[word >>> 16] as number)
+const viewOf = (bytes: Uint8Array): DataView => new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+
 export function escapedLength(payload: Uint8Array): number {
   const { length } = payload
   let escapes = 0
-  for (let at = 0; at < length; at++) if (ESCAPED[payload[at] as number] !== 0) escapes++
+  let at = 0
+  if (length >= WORDS_FROM_BYTES) {
+    const source = viewOf(payload)
+    for (; at + 4 <= length; at += 4) escapes += countSpecials(source.getInt32(at, true))
+  }
+  for (; at < length; at++) if (ESCAPED[payload[at] as number] !== 0) escapes++
   return length + escapes
 }
 
@@ -33,8 +51,14 @@ export function writeEscaped(target: Uint8Array, start: number, payload: Uint8Ar
     return start + size
   }
   const { length } = payload
+  const views = length >= WORDS_FROM_BYTES ? { from: viewOf(payload), to: viewOf(target) } : null
   let end = start
   for (let at = 0; at < length; at++) {
+    for (; views !== null && at + 4 < length; at += 4, end += 4) {
+      const word = views.from.getInt32(at, true)
+      if (countSpecials(word) > 0) break
+      views.to.setInt32(end, word, true)
+    }
     const byte = payload[at] as number
     const letter = ESCAPED[byte] as number
     if (letter !== 0) target[end++] = ESCAPE

@@ -128,6 +128,8 @@ class Upload {
       stored = await this.#sendPiece(stored, length)
       const tookMs = performance.now() - beganMs
       baseMs = Math.min(baseMs, tookMs)
+      // Each piece costs a ledger. The leap also leaves little of a block for each later piece to write again.
+      if ((tookMs * PIECE_BYTES.most) / length < TRAVEL_MS.short) length = PIECE_BYTES.most
       if (tookMs - baseMs < TRAVEL_MS.short) length = Math.min(2 * length, PIECE_BYTES.most)
       if (tookMs - baseMs > TRAVEL_MS.long) length = Math.max(length / 2, PIECE_BYTES.least)
       options.onProgress?.(stored, blob.size)

@@ -43,7 +43,9 @@ export class FileDisk {
       if (content === null) fs.rmSync(path, { force: true })
       else {
         fs.mkdirSync(path.slice(0, path.lastIndexOf('/')), { recursive: true })
-        fs.writeFileSync(path, content)
+        // ext4 writes a file to the disk at once if it was emptied first, which the node's journal makes needless.
+        fs.writeFileSync(path, content, { flag: isThere(path) ? 'r+' : 'w' })
+        fs.truncateSync(path, content.length)
       }
     }
   }

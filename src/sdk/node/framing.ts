@@ -23,8 +23,8 @@ const LINE = new RegExp(`${START}[^${START}\n]*\n?|[^${START}\n]+`, 'g')
 /** Such text is its own bytes, and needs no escapes in a frame. */
 const SIMPLE = /^[ -[\]-~]*$/
 const BACKSLASH = 0x5c
-/** What `n`, `s` and a backslash mean after a backslash. */
-const UNESCAPED: Record<number, number> = { 110: 0x0a, 115: 0x1e, [BACKSLASH]: BACKSLASH }
+/** What `n`, `s` and a backslash mean after a backslash. All other bytes have 0. */
+const UNESCAPED = Object.assign(new Uint8Array(256), { 110: 0x0a, 115: 0x1e, [BACKSLASH]: BACKSLASH })
 
 /**
  * Returns null for an unknown escape. It avoids a call for each escape, because it runs before the request is marked,
@@ -33,14 +33,33 @@ const UNESCAPED: Record<number, number> = { 110: 0x0a, 115: 0x1e, [BACKSLASH]: B
 function unescapePayload(payload: string): string | null {
   if (!payload.includes('\\')) return payload
   const bytes = Buffer.from(payload, 'latin1')
+  const length = unescapeInPlace(bytes)
+  return length < 0 ? null : bytes.toString('latin1', 0, length)
+}
+
+/** Returns the new length, or -1. Every byte of an upload passes here, so four move at once unless one is a backslash. */
+function unescapeInPlace(bytes: Buffer): number {
+  const size = bytes.length
+  const view = new DataView(bytes.buffer, bytes.byteOffset, size)
   let length = 0
-  for (let at = 0; at < bytes.length; at++) {
-    const byte = bytes[at] === BACKSLASH ? UNESCAPED[bytes[++at] ?? 0] : bytes[at]
-    if (byte === undefined) return null
+  for (let at = 0; at < size; at++) {
+    for (; at + 4 < size; at += 4, length += 4) {
+      const word = view.getInt32(at, true)
+      if (hasZeroByte(word ^ (BACKSLASH * 0x01010101))) break
+      view.setInt32(length, word, true)
+    }
+    let byte = bytes[at] as number
+    if (byte === BACKSLASH) {
+      byte = UNESCAPED[bytes[++at] ?? 0] as number
+      if (byte === 0) return -1
+    }
     bytes[length++] = byte
   }
-  return bytes.toString('latin1', 0, length)
+  return length
 }
+
+/** Only a zero byte gains its top bit when 1 is subtracted. */
+const hasZeroByte = (word: number): boolean => ((word - 0x01010101) & ~word & 0x80808080) !== 0
 
 export function* splitMessages(input: string): Generator<Message> {
   for (const { 0: line, index } of input.matchAll(LINE)) {

@@ -52,8 +52,10 @@ class _FileDisk:
         for path, content in self._changes.items():
             if content is not None:
                 os.makedirs(os.path.dirname(path), exist_ok=True)
-                with open(path, "wb") as file:
+                # ext4 writes a file to the disk at once if it was emptied first, which the node's journal makes needless.
+                with open(path, "r+b" if _is_there(path) else "wb") as file:
                     file.write(content)
+                    file.truncate()
             elif _is_there(path):
                 os.remove(path)
 

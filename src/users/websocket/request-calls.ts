@@ -65,7 +65,9 @@ export class RequestCalls implements CallService {
   serve(call: Call, body: Buffer): void {
     const problem = this.#count(call, body)
     if (problem !== null) return void this.#reply(call, { status: 'refused', ...problem })
-    const own = new Uint8Array(body)
+    // A view of a small body would keep the socket's whole buffer alive.
+    const isSmall = 2 * body.length < body.buffer.byteLength
+    const own = isSmall ? new Uint8Array(body) : new Uint8Array(body.buffer, body.byteOffset, body.length)
     const end = endOfBatch(body)
     const wantsReceipts = ((own[0] ?? 0) & WANTS_RECEIPTS) !== 0
     const wantsAdvice = ((own[0] ?? 0) & WANTS_ADVICE) !== 0
