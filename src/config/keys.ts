@@ -257,7 +257,7 @@ const nodeKeys = {
     min: 0,
     max: 2 ** 48,
     fallback: 64 * MIB,
-    doc: 'Bytes of disk space for copies of earlier states, from which `hp-p2p replay` starts.'
+    doc: 'Bytes of disk space for copies of earlier states, from which `hp-p2p replay` starts. The undo log of recent ledgers takes up to a quarter more.'
   }),
   shareresults: switchKey({
     fallback: true,

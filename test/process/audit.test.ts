@@ -8,6 +8,7 @@ import type { AuditPeriod } from '../../src/operator/audit-files.ts'
 import { ArchiveReader, VERSIONS, writeArchive } from '../../src/operator/backup/archive.ts'
 import { BACKUP_FRAMES } from '../../src/operator/backup/entries.ts'
 import { exportFrameBytes } from '../../src/operator/backup/unpack.ts'
+import { listCheckpoints } from '../../src/storage/state/index.ts'
 import { callCli, callJson } from '../helpers/call-cli.ts'
 import { runCli } from '../helpers/cli.ts'
 import { Cluster, makeTempDir } from '../helpers/cluster.ts'
@@ -159,6 +160,12 @@ describe('an audit', { timeout: 120_000, ...skipFor(await findSandboxLack()) }, 
     expect((await withId(id.slice(0, 64))).code).toBe(2)
     expect((await callCli(['replay', at('honest.hpl')])).stderr).toContain('needs --network')
   })
+})
+
+it('replays a recent ledger of a node without any checkpoint', async () => {
+  for (const { path } of await listCheckpoints(dir)) rmSync(path, { recursive: true })
+  expect(await callJson(['replay', dir, '--seq', `${lastHonest}`])).toMatchObject({ counts: { same: 1 } })
+  rmSync(MARK)
 })
 
 describe('an export', () => {

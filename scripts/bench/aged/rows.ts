@@ -19,6 +19,7 @@ import { PATIENCE_MS, type Row, type Scene, whenSynced } from './scene.ts'
 
 const BACKUP = 'backup.hpb'
 const UPLOADS = { count: 200, bytes: 300_000, users: 10, readers: 8 }
+const IDLE = { ms: 3000, cpuS: 0.06 }
 const SIGNATURES_TIMED = 5000
 /** Each closes two ledgers, so the newest lies halfway between two checkpoints, as on average. */
 const REQUESTS_BEFORE_REPLAY = 250
@@ -106,6 +107,12 @@ function deploy(scene: Scene, option: string): Promise<string> {
   return scene.hp('deploy', 'node', 'app', option)
 }
 
+/** The checks that follow a start would count into the row, and the more so the longer it takes. */
+async function awaitBackgroundChecks(): Promise<void> {
+  const isIdle = async () => (await measure(() => delay(IDLE.ms))).cost.cpuS < IDLE.cpuS
+  await waitUntil('an idle node', isIdle, { timeoutMs: PATIENCE_MS })
+}
+
 /** The generated ledgers cannot be replayed, so real ones follow them. */
 async function addRealLedgers(scene: Scene): Promise<void> {
   await scene.start()
@@ -187,7 +194,11 @@ export const ROWS = {
   verify,
   join: { prepare: (scene) => scene.leaveGeneratedState(), run: joinFully, signatures: votes, leaves: 'joined' },
   ...INVITED_ROWS,
-  replay: { prepare: addRealLedgers, run: replayNewest },
+  replay: { prepare: addRealLedgers, needsIdleNode: true, run: replayNewest },
+  'dry-run-idle': {
+    needsIdleNode: true,
+    run: async (scene) => void assert.match(await deploy(scene, '--dry-run'), /ran on a copy/)
+  },
   'dry-run': { run: (scene) => besideRequests(scene, deploy(scene, '--dry-run')) },
   request: { run: (scene, seconds = 600) => besideRequests(scene, delay(1000 * seconds)) },
   deploy: { run: async (scene) => void (await deploy(scene, '--wait')) },
@@ -221,6 +232,7 @@ export async function tryRow(scene: Scene, name: RowName): Promise<void> {
 export async function measureRow(scene: Scene, name: RowName, seconds?: number): Promise<Outcome> {
   const row: Row = ROWS[name]
   await (row.prepare?.(scene) ?? scene.start())
+  if (row.needsIdleNode) await awaitBackgroundChecks()
   const { cost, result } = await measure(() => row.run(scene, seconds))
   await row.finish?.(scene)
   if (row.leaves !== undefined) await scene.remove(row.leaves)

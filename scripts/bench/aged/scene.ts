@@ -132,6 +132,8 @@ export async function whenSynced(node: NodeProcess, seq = 0): Promise<NodeStatus
 export interface Row {
   /** Is not measured. By default it starts the node. */
   prepare?(scene: Scene): Promise<unknown>
+  /** The measurement waits for the end of the node's background checks. */
+  needsIdleNode?: boolean
   /** May return a note for the table. @param seconds how long a row with a duration lasts */
   run(scene: Scene, seconds?: number): Promise<string | undefined>
   /** Undoes the row, and is not measured. */

@@ -28,6 +28,8 @@ const LOGS = [LOG_FILES.stdout, LOG_FILES.stderr]
 const PRINTED_BYTES_MAX = 8192
 const log = pino({ level: 'silent' })
 
+export const openScratchState = (dir: string): Promise<StateStore> => openStateStore(dir, log)
+
 export interface ScratchRun {
   outcome: ExecutionOutcome
   /** Its files can be read until the next rollback or execution. */
@@ -55,14 +57,22 @@ export class ScratchNode {
     this.state = state
   }
 
-  /** Takes the files in `place.dir`/state as the agreed state. */
-  static async open(config: NodeConfig, place: RunnerPlace & { dir: string }): Promise<ScratchNode> {
+  /**
+   * Takes the files in `place.dir`/state as the agreed state.
+   *
+   * @param scanned the store of that directory, if the caller has just scanned it. The node takes it over.
+   */
+  static async open(
+    config: NodeConfig,
+    place: RunnerPlace & { dir: string },
+    scanned?: StateStore
+  ): Promise<ScratchNode> {
     const runner = createRunner(config, log, place)
-    const state = await openStateStore(place.dir, log)
+    const state = scanned ?? (await openScratchState(place.dir))
     const node = new ScratchNode(config, place.dir, runner, state)
     try {
       await runner.start()
-      await state.commit((await state.scan()).root)
+      await state.commitFirst(state.scannedTree === undefined ? (await state.scan()).root : rootOf(state.scannedTree))
       return node
     } catch (error) {
       await node.close()

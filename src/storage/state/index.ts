@@ -14,6 +14,7 @@ export { type Checkpoint, checkpointAt, checkpointsDir, listCheckpoints } from '
 export { type DiffOptions, diffState, type StateDiff } from './copy/diff.ts'
 export { type ChunkAnswer, type FetchChunks, REQUEST_BYTES_MAX, REQUEST_CHUNKS_MAX } from './copy/fetcher.ts'
 export { dropFetched, type SyncProgress, syncState } from './copy/sync.ts'
+export { copyTree } from './disk/copy-tree.ts'
 export { INTERFERENCE, isInterference, isStateError, StateError } from './disk/errors.ts'
 export { describeLacks, FILE_SYSTEM_ADVICE, findLacks } from './disk/file-system.ts'
 export { EXECUTABLE_MODE, FILE_MODE, OPEN_READ, syncPaths } from './disk/files.ts'
@@ -33,6 +34,7 @@ export {
 export { hashState } from './scan/hash-state.ts'
 export type { PinnedState } from './serve/pinned-state.ts'
 export { explainNoRoom } from './snapshot/disk-space.ts'
+export type { SnapshotWrite } from './snapshot/snapshot.ts'
 export { listFiles, type StateCopy, type Verifier } from './snapshot/verifier.ts'
 export { TreeWriter } from './snapshot/writer.ts'
 export type { SharedState, StateStore } from './store.ts'
@@ -52,3 +54,4 @@ export {
   rootOfChunk,
   type TreeNode
 } from './tree/tree.ts'
+export { listUndoRecords, stepBack, UndoLog } from './undo-log.ts'

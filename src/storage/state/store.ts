@@ -45,12 +45,12 @@ import { checkRoomForCommit, hasAmpleRoom } from './snapshot/disk-space.ts'
 import type { InstallPlan } from './snapshot/next-state.ts'
 import { type OutsideChange, OutsideChanges } from './snapshot/outside-changes.ts'
 import type { RecentGroups } from './snapshot/recent-groups.ts'
-import { Snapshot } from './snapshot/snapshot.ts'
+import { Snapshot, type SnapshotWrite } from './snapshot/snapshot.ts'
 import { duplicatesDir } from './snapshot/staging.ts'
 import { type ScanResult, StateDirectory } from './snapshot/state-directory.ts'
 import { type StateCopy, Verifier } from './snapshot/verifier.ts'
 import { WriteBackTimer } from './snapshot/write-back-timer.ts'
-import type { DirNode } from './tree/tree.ts'
+import { type DirNode, EMPTY_ROOT } from './tree/tree.ts'
 
 const DAMAGED = 'the last agreed state is damaged: it has to be copied from a peer'
 
@@ -286,6 +286,17 @@ export class StateStore {
         }
       }
     })
+  }
+
+  /** Like `commit` for a disposable store, whose first state is only copied. */
+  async commitFirst(root: Hash): Promise<void> {
+    if (this.committedRoot !== EMPTY_ROOT || root === EMPTY_ROOT) return await this.commit(root)
+    await this.#run('committing the state', () => this.#snapshot.fill(this.#directory.scanned(root)))
+  }
+
+  /** @param listener must not throw */
+  beforeSnapshotWrite(listener: (write: SnapshotWrite) => Promise<void>): void {
+    this.#snapshot.beforeWrite = listener
   }
 
   /**

@@ -3,15 +3,15 @@
  * state and program into a copy of the node's directory, and opens a `ScratchNode` on them.
  */
 
-import { constants } from 'node:fs'
-import { cp, lstat, readdir, realpath } from 'node:fs/promises'
+import { realpathSync } from 'node:fs'
+import { readdir, realpath } from 'node:fs/promises'
 import { join } from 'node:path'
 import { MIRROR_FOLDER } from '../../../adapters/options.ts'
 import type { Hash } from '../../../base/model/index.ts'
 import { type DiskUse, requireSpare, temporaryUse } from '../../../base/system/disk-reserve.ts'
 import { isReachable, makeDirs } from '../../../base/util/files.ts'
 import { removeTree } from '../../../base/util/remove-tree.ts'
-import { nullOn } from '../../../base/util/thrown.ts'
+import { orElse } from '../../../base/util/thrown.ts'
 import { contractPaths, type NodeConfig } from '../../../config/index.ts'
 import { adapterOf } from '../../../contract/run/agreed-world.ts'
 import { listOwnFiles } from '../../../contract/run/own-files.ts'
@@ -19,8 +19,8 @@ import type { Intercept } from '../../../contract/start/types.ts'
 import { type FoundProgram, findProgram } from '../../../governance/deploy/store.ts'
 import { findDeployedBinary } from '../../../governance/programs/command.ts'
 import { importState } from '../../../operator/state-export.ts'
-import { hashState, StateError } from '../../../storage/state/index.ts'
-import { ScratchNode } from '../scratch-node.ts'
+import { copyTree, StateError, type StateStore, stepBack } from '../../../storage/state/index.ts'
+import { openScratchState, ScratchNode } from '../scratch-node.ts'
 
 export const copyUse = ({ dir }: NodeConfig): DiskUse => temporaryUse('a copy of the state and the program', dir)
 
@@ -32,6 +32,8 @@ export class DirectoryCopy {
   /** The root of the state that the next execution builds on; null while there is no state. */
   root: Hash | null = null
   #copiedBytes = 0
+  /** Has scanned a restored state, and waits for a node, which then need not hash it again. */
+  #scanned: StateStore | undefined
   #open: { node: ScratchNode; program: Hash | undefined | null; intercept: Intercept | undefined } | null = null
 
   constructor(config: NodeConfig, dir: string, signal: AbortSignal) {
@@ -49,8 +51,12 @@ export class DirectoryCopy {
     }
   }
 
-  /** Returns false unless the files at `source` have this root. A null source is the empty state. */
-  async restore(source: string | null, root: Hash): Promise<boolean> {
+  /**
+   * Returns false unless the files at `source` have this root. A null source is the empty state.
+   *
+   * @param backTo for the node's snapshot: the ledger to whose state the undo log takes the copy
+   */
+  async restore(source: string | null, root: Hash, backTo?: number): Promise<boolean> {
     await this.close()
     this.#copiedBytes = 0
     await this.#replace('state', source)
@@ -58,7 +64,9 @@ export class DirectoryCopy {
     await makeDirs(state)
     // A node on this state keeps a snapshot of it.
     requireSpare(this.dir, this.#copiedBytes, copyUse(this.config))
-    const found = await hashState(state).catch((error: unknown) => {
+    if (backTo !== undefined) await stepBack(this.config.dir, backTo, { dir: state, scratchDir: this.dir })
+    this.#scanned = await openScratchState(this.dir)
+    const found = await this.#scanned.scan().catch((error: unknown) => {
       if (error instanceof StateError) return null
       throw error
     })
@@ -101,7 +109,7 @@ export class DirectoryCopy {
       open.program = program
       return open.node
     }
-    await this.close()
+    await this.#closeNode()
     return found && (await this.#start(found, contractId, program, intercept))
   }
 
@@ -143,12 +151,20 @@ export class DirectoryCopy {
   ): Promise<ScratchNode> {
     const config = await this.install(found, contractId)
     if (intercept) config.contract.sandbox = { ...config.contract.sandbox, mode: 'off' }
-    const node = await ScratchNode.open(config, { dir: this.dir, ...(intercept && { intercept }) })
+    const scanned = this.#scanned
+    this.#scanned = undefined
+    const node = await ScratchNode.open(config, { dir: this.dir, ...(intercept && { intercept }) }, scanned)
     this.#open = { node, program, intercept }
     return node
   }
 
   async close(): Promise<void> {
+    await this.#closeNode()
+    await this.#scanned?.close()
+    this.#scanned = undefined
+  }
+
+  async #closeNode(): Promise<void> {
     await this.#open?.node.close()
     this.#open = null
   }
@@ -159,20 +175,16 @@ export class DirectoryCopy {
     if (source !== null) await this.#copy(source, target)
   }
 
+  /** A running node removes files meanwhile. A state that lacks any is detected by its root. */
   async #copy(source: string, target: string): Promise<void> {
-    const options = { recursive: true, verbatimSymlinks: true, mode: constants.COPYFILE_FICLONE }
-    // A running node removes files meanwhile. A state that lacks any is detected by its root.
-    await cp(source, target, { ...options, filter: (path) => this.#isCopied(path) }).catch(nullOn('ENOENT'))
-  }
-
-  /** The sandbox hides the TLS key only at its own path, so the copy must not have it. */
-  async #isCopied(path: string): Promise<boolean> {
-    this.signal.throwIfAborted()
     const { tls } = this.config.users
-    const entry = await lstat(path)
-    if (!entry.isFile()) return entry.isDirectory() || entry.isSymbolicLink()
-    requireSpare(this.dir, entry.size, copyUse(this.config))
-    this.#copiedBytes += entry.size
-    return tls === null || (await realpath(path)) !== (await realpath(tls.keyPath).catch(() => null))
+    // The sandbox hides the TLS key only at its own path, so the copy must not have it.
+    const tlsKey = tls && (await realpath(tls.keyPath).catch(() => null))
+    await copyTree(source, target, (path, bytes) => {
+      this.signal.throwIfAborted()
+      requireSpare(this.dir, bytes, copyUse(this.config))
+      this.#copiedBytes += bytes
+      return tlsKey === null || orElse(() => realpathSync(path), tlsKey) !== tlsKey
+    })
   }
 }

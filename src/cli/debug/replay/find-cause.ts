@@ -36,8 +36,8 @@ export async function findCause(
   const site: Site = async (dir, node) => {
     const world = new DirectoryCopy(copy.config, dir, copy.signal)
     await world.copyPrivateFiles()
-    if (!(await world.restore(state.snapshotDir, ledger.header.result.stateRoot)))
-      throw new AuditError(`the state of ledger ${ledger.header.seq} could not be copied`)
+    const isCopied = await world.restore(state.snapshotDir, ledger.header.result.stateRoot).finally(() => world.close())
+    if (!isCopied) throw new AuditError(`the state of ledger ${ledger.header.seq} could not be copied`)
     const keys = { ...copy.config.keys, publicKey: config.unl[node] ?? copy.config.keys.publicKey }
     return { ...(await world.install(program, contractId)), keys }
   }

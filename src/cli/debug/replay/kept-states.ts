@@ -1,16 +1,19 @@
 /**
  * Finds a state from which `hp-p2p replay` can start, and loads it into the scratch directory. The candidates are the
- * node's checkpoints, its latest snapshot, the empty state, and a folder that the operator names.
+ * node's checkpoints, its latest snapshot, the states to which its undo log leads, the empty state,
+ * and a folder that the operator names.
  */
 import { realpath } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Hash } from '../../../base/model/index.ts'
 import { contractPaths } from '../../../config/index.ts'
 import type { AgreedContent } from '../../../storage/compare/index.ts'
-import { EMPTY_ROOT, hashState, listCheckpoints } from '../../../storage/state/index.ts'
+import { EMPTY_ROOT, hashState, listCheckpoints, listUndoRecords } from '../../../storage/state/index.ts'
 import { AuditError } from '../errors.ts'
 import type { DirectoryCopy } from './copy.ts'
 import type { LedgerSource } from './ledgers.ts'
+
+const snapshotOf = (dir: string): string => join(contractPaths(dir).snapshot, 'snapshot')
 
 /** No candidate is used unless its files hash to the agreed root. */
 export class KeptStates {
@@ -20,6 +23,8 @@ export class KeptStates {
   readonly #dirs = new Map<number | Hash, string>()
   /** Ledgers at which a pass has started. Their states may be known only by their roots. */
   readonly #started = new Set<number>()
+  /** Ledgers to which the undo log leads. Each try costs a whole copy, so only those next to a wanted start are here. */
+  readonly #recent = new Set<number>()
 
   private constructor(source: LedgerSource, copy: DirectoryCopy) {
     this.#source = source
@@ -32,7 +37,7 @@ export class KeptStates {
     for (const { seq, path } of await listCheckpoints(dir)) {
       if (seq >= source.first && seq <= source.tip) states.#dirs.set(seq, path)
     }
-    states.#dirs.set(await source.rootAt(source.tip), join(contractPaths(dir).snapshot, 'snapshot'))
+    states.#dirs.set(await source.rootAt(source.tip), snapshotOf(dir))
     return states
   }
 
@@ -46,6 +51,9 @@ export class KeptStates {
 
   /** Restores the nearest state at or before ledger `from`, or the oldest of all. Returns its ledger. */
   async start(from: number | undefined, to: number): Promise<number> {
+    const records = from === undefined ? [] : await listUndoRecords(this.#copy.config.dir)
+    const recent = records.findLast(({ seq }) => seq >= this.#source.first && seq <= (from ?? 0))
+    if (recent !== undefined) this.#recent.add(recent.seq)
     const seqs = this.#listLedgers()
     const usable = seqs.filter((seq) => seq <= (from ?? to))
     for (const seq of new Set(from === undefined ? usable : [from, ...usable.reverse()])) {
@@ -83,6 +91,8 @@ export class KeptStates {
       if (dir !== undefined && (await this.#copy.restore(dir, root))) return true
       this.#dirs.delete(key)
     }
+    if (this.#recent.has(seq) && (await this.#copy.restore(snapshotOf(this.#copy.config.dir), root, seq))) return true
+    this.#recent.delete(seq)
     return false
   }
 
@@ -97,6 +107,6 @@ export class KeptStates {
   /** The ledgers whose states may be kept, oldest first. */
   #listLedgers(): number[] {
     const checkpoints = [...this.#dirs.keys()].filter((key) => typeof key === 'number')
-    return [...new Set([this.#source.first, ...checkpoints, ...this.#started])].sort((a, b) => a - b)
+    return [...new Set([this.#source.first, ...checkpoints, ...this.#recent, ...this.#started])].sort((a, b) => a - b)
   }
 }

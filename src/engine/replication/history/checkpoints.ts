@@ -4,6 +4,8 @@
  *
  * A copy is written in the background from a pinned version of the state, while ledgers go on. All checkpoints together
  * stay within the `historystate` budget, and are thinned out so that the gaps grow with age.
+ *
+ * The newest states need no copy, because the undo log leads back to them from the snapshot.
  */
 
 import { rename, symlink, writeFile } from 'node:fs/promises'
@@ -33,14 +35,19 @@ import {
   FILE_MODE,
   type FileNode,
   listCheckpoints,
+  rootOf,
+  type SnapshotWrite,
   type StateStore,
-  syncPaths
+  syncPaths,
+  UndoLog
 } from '../../../storage/state/index.ts'
 
 const INTERVAL_MAX = 1000
 /** A short history gets this many checkpoints, so that most of its ledgers have one before them. */
 const PER_HISTORY = 4
 const COUNT_MAX = 32
+/** The undo log takes this share of `historystate` beside the checkpoints. */
+const UNDO_SHARE = 1 / 4
 const DRAFT = 'draft'
 /** Checkpoints take at most 1 % of the time. */
 const REST = { factor: 99 }
@@ -53,7 +60,7 @@ const COPIER = { name: 'checkpoint', isMember: false }
 export interface CheckpointsOptions {
   config: Pick<NodeConfig, 'dir' | 'history' | 'historyStateBytes'>
   ledgers: Pick<LedgerStore, 'first'>
-  state: Pick<StateStore, 'reader'>
+  state: Pick<StateStore, 'reader' | 'beforeSnapshotWrite'>
   runner?: Pick<ContractRunner, 'needsCoordinatedRestart'>
   chain?: { readonly agreed: ConsensusConfig }
   log: Logger
@@ -64,6 +71,9 @@ export class Checkpoints {
   readonly #options: CheckpointsOptions
   readonly #budget: number
   readonly #interval: number
+  readonly #undo: UndoLog
+  /** The last ledger that ran on each state, from the one that the snapshot's files hold on. */
+  readonly #lastSeqs = new Map<Hash, number>()
   #nextSeq = 1
   #nextMs = 0
   #period: number | null = null
@@ -83,11 +93,14 @@ export class Checkpoints {
     const kept = Math.max(typeof history === 'number' ? history : spanMs / QUIET_ROUNDTIME_MS, KEPT_FOR_OTHERS)
     this.#budget = historyStateBytes
     this.#interval = Math.min(INTERVAL_MAX, Math.floor(kept / PER_HISTORY))
+    this.#undo = new UndoLog(options.config.dir, UNDO_SHARE * historyStateBytes)
+    if (historyStateBytes > 0) options.state.beforeSnapshotWrite((write) => this.#saveUndo(write))
   }
 
   /** The executor calls this when the committed state is the one that this ledger builds on. */
   executing({ seq, timeMs, result }: LedgerHeader): void {
     const { log, signal, runner, chain } = this.#options
+    if (this.#budget > 0) this.#lastSeqs.set(result.stateRoot, seq)
     const period = periodOf(timeMs, lifetimeOf(chain?.agreed, 'http'))
     const isStart = runner?.needsCoordinatedRestart === true && this.#period !== null && this.#period !== period
     this.#period = period
@@ -118,6 +131,7 @@ export class Checkpoints {
     const { config, ledgers } = this.#options
     const pruned = (await listCheckpoints(config.dir)).filter(({ seq }) => seq < ledgers.first())
     for (const { path } of pruned) await removeAll(path)
+    await this.#undo.removeBefore(ledgers.first())
     if (this.#writing !== null) return
     // No copy may begin in the draft while it is removed.
     const removing = removeAll(join(checkpointsDir(config.dir), DRAFT))
@@ -127,6 +141,20 @@ export class Checkpoints {
         this.#writing = null
       })
     await removing
+  }
+
+  async #saveUndo(write: SnapshotWrite): Promise<void> {
+    const { config, ledgers, log } = this.#options
+    const seq = this.#lastSeqs.get(rootOf(write.from))
+    for (const root of this.#lastSeqs.keys()) if (root !== rootOf(write.to)) this.#lastSeqs.delete(root)
+    try {
+      if (measureDisk(config.dir).freeBytes < FREE_BYTES_MIN) throw new Error('the disk is nearly full')
+      await this.#undo.add(write, seq)
+      await this.#undo.removeBefore(ledgers.first())
+    } catch (error) {
+      log.debug({ err: error }, 'the undo log for replays begins anew')
+      await this.#undo.removeBefore(Number.POSITIVE_INFINITY).catch(() => {})
+    }
   }
 
   async #add(seq: number, root: Hash, isStart: boolean): Promise<void> {

@@ -18,8 +18,11 @@ const ZERO_PAGE = Buffer.alloc(4096)
  * Copies a file to a new path, as a reflink where possible. Holes are kept, because database files are often sparse.
  * The caller sets the permissions.
  */
-export async function copyFile(source: string, copy: string): Promise<void> {
-  const { size, blocks } = fs.lstatSync(source)
+export async function copyFile(
+  source: string,
+  copy: string,
+  { size, blocks }: fs.Stats = fs.lstatSync(source)
+): Promise<void> {
   if (size <= SMALL_BYTES) fs.copyFileSync(source, copy, COPYFILE_EXCL | COPYFILE_FICLONE)
   else if (blocks * SECTOR_BYTES >= size) await fs.promises.copyFile(source, copy, COPYFILE_EXCL | COPYFILE_FICLONE)
   else if (!(await cloneFile(source, copy))) await copySparse(source, copy)

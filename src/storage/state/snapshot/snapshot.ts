@@ -23,6 +23,7 @@ import type { Logger } from 'pino'
 import type { Hash } from '../../../base/model/index.ts'
 import type { FileLoss } from '../../../base/system/watched-file.ts'
 import { SetAside } from '../../../base/util/set-aside.ts'
+import { copyTree } from '../disk/copy-tree.ts'
 import { StateError } from '../disk/errors.ts'
 import { distrust, NOTHING_TRACKED, type TrackedDir } from '../scan/tracked.ts'
 import { type Change, type Operation, planChanges } from '../tree/changes.ts'
@@ -54,12 +55,22 @@ export interface SnapshotObserver {
   beforeWrite(changes: readonly Change[]): Promise<void>
 }
 
+/** A write that is about to change the files in `dir` from one tree into another. */
+export interface SnapshotWrite {
+  dir: string
+  from: DirNode
+  to: DirNode
+  operations(): Iterable<Operation> | AsyncIterable<Operation>
+}
+
 /** Calls that write must not overlap, which `StateStore` ensures. See also protocols/storage.md. */
 export class Snapshot {
   readonly dir: string
   readonly scratchDir: string
   readonly recent = new RecentGroups()
   observer: SnapshotObserver | undefined
+  /** Must not throw. */
+  beforeWrite: ((write: SnapshotWrite) => Promise<void>) | undefined
   /** Resolves once a commit that is written from the journal has ended. Meanwhile the snapshot is not readable. */
   writing: Promise<void> = Promise.resolve()
   /** How many checks have found the files altered. */
@@ -200,6 +211,14 @@ export class Snapshot {
     this.#preserved = undefined
     this.#ahead = { tracked, overlay: this.#ahead?.overlay ?? new Overlay() }
     this.#ahead.overlay.add(group.operations)
+  }
+
+  /** Like `advance` for an empty snapshot that need not survive a crash. The files are copied, without journal or sync. */
+  async fill({ tracked, dir }: Scanned): Promise<void> {
+    await copyTree(dir, this.dir)
+    await this.#files.adopt(tracked.node)
+    this.#journal.root = this.root
+    await this.#journal.reset()
   }
 
   /** Like `advance`, but takes the content from the plan's durable prepared files and its block reader. */
@@ -354,7 +373,7 @@ export class Snapshot {
     const changes = await planChanges(this.written.node, ahead.tracked.node)
     // The overlay has only the bytes that differed from the files as they were.
     const altered = changes.filter((each) => each.kind === 'file' && each.base && this.#files.isAltered(each.path))
-    await this.#write(ahead.tracked.node, changes, ahead.overlay.operations(changes))
+    await this.#write(ahead.tracked.node, changes, () => ahead.overlay.operations(changes))
     for (const { path } of altered) this.suspect(path)
   }
 
@@ -362,7 +381,7 @@ export class Snapshot {
   async #writeLastGroup(next: DirNode, changes: readonly Change[]): Promise<void> {
     this.#preserved = undefined
     this.#behind = true
-    const writing = this.#write(next, changes, this.#journal.operations(this.#journal.lastStart))
+    const writing = this.#write(next, changes, () => this.#journal.operations(this.#journal.lastStart))
     this.writing = writing.catch(() => undefined)
     await writing
     // A journal that was truncated meanwhile may have yielded only a part of the group.
@@ -370,12 +389,13 @@ export class Snapshot {
     else if (this.#damaged) await this.#declareIntact()
   }
 
-  async #write(next: DirNode, changes: readonly Change[], operations: Iterable<Operation> | AsyncIterable<Operation>) {
+  async #write(next: DirNode, changes: readonly Change[], operations: SnapshotWrite['operations']) {
     try {
       // The journal cannot undo a write, so no file may change before the commit is durable.
       await this.#journal.sync()
       await this.observer?.beforeWrite(changes)
-      await this.#files.write(operations, false)
+      await this.beforeWrite?.({ dir: this.dir, from: this.written.node, to: next, operations })
+      await this.#files.write(operations(), false)
       await this.#files.adopt(next)
     } catch (error) {
       this.#behind = true

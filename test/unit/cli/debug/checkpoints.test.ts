@@ -1,8 +1,11 @@
 import { randomBytes } from 'node:crypto'
+import fs from 'node:fs'
+import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
+import { withFd } from '../../../../src/base/util/files.ts'
 import { Checkpoints, findSurplus } from '../../../../src/engine/replication/history/checkpoints.ts'
 import { type Checkpoint, listCheckpoints } from '../../../../src/storage/state/checkpoint-files.ts'
-import { hashState } from '../../../../src/storage/state/index.ts'
+import { copyTree, hashState, listUndoRecords, stepBack } from '../../../../src/storage/state/index.ts'
 import { log, ZERO } from '../../storage/ledger/chain.ts'
 import { openState } from './helpers.ts'
 
@@ -58,6 +61,81 @@ it('adds one where all nodes start an adapted server anew', async () => {
     await checkpoints.idle()
   }
   expect((await listCheckpoints(dir)).map(({ seq }) => seq)).toEqual([1, 3])
+})
+
+it('leads back to each recent state, from a copy of the snapshot that was made during later commits', async () => {
+  const { dir, state, write } = await openState()
+  const config = { dir, history: 400, historyStateBytes: 40_000_000 }
+  const checkpoints = new Checkpoints({
+    config,
+    state,
+    ledgers: { first: () => 1 },
+    log,
+    signal: new AbortController().signal
+  })
+  const at = (name: string): string => join(state.stateDir, name)
+  const patch = (position: number) => withFd(fs.openSync(at('big'), 'r+'), (fd) => fs.writeSync(fd, 'patch', position))
+  const steps = [
+    () => write({ big: randomBytes(300_000), 'folder/a': 'a', 'folder/b': 'b' }),
+    () => patch(65_534),
+    () => fs.truncateSync(at('big'), 70_000),
+    () => patch(200_000),
+    () => fs.chmodSync(at('folder/a'), 0o755),
+    () => fs.rmSync(at('folder'), { recursive: true }),
+    () => write({ folder: 'now a file' }),
+    () => fs.symlinkSync('big', at('link')),
+    () => write({ big: randomBytes(9_000_000) }),
+    () => patch(0)
+  ]
+  const roots: string[] = []
+  const mixed = join(dir, 'mixed')
+  for (const [index, step] of steps.entries()) {
+    const result = { ...ZERO.header.result, stateRoot: state.committedRoot }
+    checkpoints.executing({ ...ZERO.header, seq: roots.push(state.committedRoot), result })
+    await checkpoints.idle()
+    await step()
+    const { root } = await state.scan()
+    // Only a preserved state is written from memory.
+    if (index % 3 > 0) await state.preserve()
+    await state.commit(root)
+    await state.writeBack()
+    if (index === 3) await copyTree(join(state.snapshotDir, 'folder'), join(mixed, 'folder'))
+  }
+  await copyTree(join(state.snapshotDir, 'big'), join(mixed, 'big'))
+  for (const [index, root] of roots.entries()) {
+    const copy = join(dir, `copy-${index}`)
+    await copyTree(index < 4 ? mixed : state.snapshotDir, copy)
+    await stepBack(dir, index + 1, { dir: copy, scratchDir: dir })
+    expect((await hashState(copy)).root, `ledger ${index + 1}`).toBe(root)
+  }
+  expect((await listUndoRecords(dir)).at(-1)?.bytes).toBe(4096)
+})
+
+it('keeps the undo log within its share, and erases it with the ledgers', async () => {
+  const { dir, state, write } = await openState()
+  let first = 1
+  const config = { dir, history: 400, historyStateBytes: 4 * 3 * 4096 }
+  const checkpoints = new Checkpoints({
+    config,
+    state,
+    ledgers: { first: () => first },
+    log,
+    signal: new AbortController().signal
+  })
+  const listSeqs = async () => (await listUndoRecords(dir)).map(({ seq }) => seq)
+  const execute = async (seq: number, file: string) => {
+    checkpoints.executing({ ...ZERO.header, seq, result: { ...ZERO.header.result, stateRoot: state.committedRoot } })
+    await checkpoints.idle()
+    await state.commit(await write({ file }))
+  }
+  for (let seq = 1; seq <= 5; seq++) await execute(seq, `${seq}`)
+  expect(await listSeqs()).toEqual([3, 4, 5])
+  first = 5
+  await checkpoints.removePruned()
+  expect(await listSeqs()).toEqual([5])
+  await execute(6, 'large'.repeat(5000))
+  await execute(7, 'overwrites too much')
+  expect(await listSeqs()).toEqual([])
 })
 
 it('thins out old checkpoints, but keeps the first', () => {
