@@ -33,9 +33,12 @@ describe('what scripts of the previous release use is still there', () => {
     }
     // One that was required may have become optional, one may take several values, and one that is new may be left out.
     for (const [index, word] of words.entries())
-      expect([word, word.replace(/^<(.*)>$/, '[$1]'), word.replace(/^.value.$/, '[value...]')]).toContain(
-        found?.arguments[index]
-      )
+      expect([
+        word,
+        word.replace(/^<(.*)>$/, '[$1]'),
+        word.replace(/>$/, '...>'),
+        word.replace(/^.value.$/, '[value...]')
+      ]).toContain(found?.arguments[index])
     expect(found?.arguments.slice(words.length).filter((word) => word.startsWith('<'))).toEqual([])
   })
 
