@@ -11,7 +11,7 @@ import { LedgerStore } from '../../../src/storage/ledger/store.ts'
 import { hashState } from '../../../src/storage/state/index.ts'
 import { makeDir } from '../../../src/storage/state/tree/directory.ts'
 import { makeFile, rootOf } from '../../../src/storage/state/tree/tree.ts'
-import { callCli } from '../../helpers/call-cli.ts'
+import { callCli, callJson } from '../../helpers/call-cli.ts'
 import { runCli } from '../../helpers/cli.ts'
 import { Cluster, makeTempDir } from '../../helpers/cluster.ts'
 import { installScriptContract } from '../../helpers/hotpocket-script.ts'
@@ -209,6 +209,11 @@ describe('replay of a real node', () => {
     expect([from, findings.length]).toEqual([1, 2])
     expect([findings[1]?.verdict, findings[1]?.lines[0]]).toEqual(['differs', 'patch.cfg differs in version'])
     expect(findings[0]?.lines[1]).toMatch(/the replay: .*0\.\d+/)
+    const file = join(cluster.dir, 'ledgers.hpl')
+    await callJson(['ledger', 'export', dir, file])
+    const { fullNetworkId } = await callJson<{ fullNetworkId: string }>(['ledger', 'verify', file])
+    const audited = await replay(file, '--network', fullNetworkId)
+    expect(audited.findings.map(({ seq }) => seq)).toEqual(findings.map(({ seq }) => seq))
     expect(await replay(dir, '--to', `${findings[0]!.seq - 1}`, '--exec', 'node index.cjs')).toMatchObject({ ok: true })
   })
 })
