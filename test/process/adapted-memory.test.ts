@@ -1,6 +1,7 @@
 /** With no options, a server's memory lasts, unless it must be stopped for a save. */
-import { existsSync } from 'node:fs'
+import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import { loadConfig } from '../../src/config/index.ts'
 import { brief, openAdapted } from '../helpers/adapted.ts'
@@ -11,13 +12,16 @@ const DEFERRED = 'hp-deferred: 1'
 const page = (path: string, ...headers: string[]) => [`GET ${path}`, 'hp-may-defer: maybe', ...headers, ''].join('\n')
 
 /** @param answer an expression of `url`, `method`, `headers` and `response` */
-async function open(setup: string, answer: string) {
+async function open(setup: string, answer: string, keys = {}) {
   const app = `
 const fs = require('fs')
 let count = 0
 ${setup}
 require('http').createServer(({ url, method, headers }, response) => response.end(String(${answer}))).listen(3000)`
-  const opened = await openAdapted({ adapter: 'http', binary: 'node', binargs: ['bin/app.js'] }, { 'bin/app.js': app })
+  const opened = await openAdapted(
+    { adapter: 'http', binary: 'node', binargs: ['bin/app.js'], ...keys },
+    { 'bin/app.js': app }
+  )
   /** Sends each message in a ledger of its own. */
   async function ask(...messages: string[]): Promise<string[]> {
     const answers: string[] = []
@@ -65,6 +69,21 @@ describe('a server with no options', skipFor(findTracingLack()), () => {
     await ask('GET /', 'POST /')
     expect((await send(['POST /'], { renews: true })).answers.map(brief)).toEqual(['200 3'])
     expect(fileOf('count')).toBe('3')
+  })
+
+  it('keeps an unsaved write when another request writes beside the code, or computes for too long', async () => {
+    const setup = `const work = (url) => {
+        if (url === '/stray') fs.writeFileSync(__dirname + '/stray', '')
+        while (url === '/slow' && !fs.existsSync('../bin/go'));
+      }`
+    const keys = { data: ['bin/db'], adapteroptions: { timeout: 2 } }
+    const { ask, dir } = await open(setup, '(work(url), ++count)', keys)
+    expect(await ask('POST /part', 'POST /stray')).toEqual(['200 1', expect.stringMatching(/^502 .*bin\/stray/)])
+    const slow = ask('POST /slow')
+    await delay(4000)
+    writeFileSync(join(dir, 'bin/go'), '')
+    await slow
+    expect(await ask('POST /part')).toEqual(['200 4'])
   })
 
   it('runs a long timer in a ledger without requests, and awaits it from then on', async () => {

@@ -68,7 +68,8 @@ describe('the stdio adapter', () => {
 
 describe('the http adapter', () => {
   it('replicates a web server, and serves it at the port of each node', async () => {
-    const json = { adapter: 'http', adapteroptions: { timeout: 20 }, binary: 'node', binargs: ['bin/server.cjs'] }
+    const adapteroptions = { timeout: 20, keepreader: 'sqlite' }
+    const json = { adapter: 'http', adapteroptions, binary: 'node', binargs: ['bin/server.cjs'] }
     const project = writeTree(await makeTempDir(), { 'contract.json': JSON.stringify(json) })
     cpSync(SERVER, join(project, 'bin/server.cjs'))
     const devnet = spawn(process.execPath, [MAIN, 'devnet', '-n', '2', '--json', '--contract', project])

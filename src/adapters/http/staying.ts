@@ -103,6 +103,11 @@ export class Staying {
     return this.options.shutdown === undefined && !this.stopsEachLedger
   }
 
+  /** True if a kill may lose a write of an earlier ledger. */
+  get risksWrites(): boolean {
+    return this.isWatching && (this.#holdsUnsaved || this.followsSave)
+  }
+
   /** True if a write of this ledger has saved nothing at once. */
   get hasUnsaved(): boolean {
     return this.#confirmed.some(isUnsavedWrite)

@@ -16,6 +16,7 @@
  */
 
 import { realpathSync, rmSync } from 'node:fs'
+import { join, relative } from 'node:path'
 import { HABITS_FILE } from '../../base/model/times-file.ts'
 import { marks } from '../../sdk/node/marks.ts'
 import { runningNow } from '../../sdk/node/running-clock.ts'
@@ -51,6 +52,8 @@ const HOLD_MS = 5
 const FAREWELL_MS = 5000
 /** After a timeout, the clocks go this far beyond it, which no node's timers have reached. */
 const TIMEOUT_MARGIN_MS = 1000
+/** Once in a ledger, a server that has stayed gets this long to finish a request that has run out of time. */
+const SLOW_REQUEST_MS = 10_000
 const OVERDUE = 'Such a write can be lost, or make the nodes differ: `hp-p2p status` has the remedy'
 
 /** How a request has failed. `again` gives it a second try on a new server, and `start` holds for the rest of the ledger. */
@@ -269,7 +272,9 @@ export class LedgerServer {
       // The server may have been dying of an earlier request, which a node that has just started it would not see.
       const kind = result === 'broken' && isKept ? 'again' : result === 'time' ? 'time' : 'other'
       const [status, text] = describeMiss(result, timeout)
-      if (result !== 'unread' && (await this.#survives(server, result === 'time')) && isClean())
+      // A server that has left a body unread may store a part of it.
+      const mayStay = result !== 'unread' || this.#staying.risksWrites
+      if (mayStay && (await this.#survives(server, result === 'time')) && isClean())
         return keepEffect(status, text, result === 'time')
       return await this.#fail({ kind, status, text }, beganNs)
     }
@@ -278,6 +283,8 @@ export class LedgerServer {
     if (!(await server.settle(endMs - runningNow())) && this.#staying.stopsEachLedger)
       return await this.#fail({ kind: 'time', status: 504, text: STAYS_BUSY }, beganNs)
     const stray = this.#collect()
+    if (stray !== null && this.#staying.risksWrites && this.#dropStrays() && isClean())
+      return keepEffect(502, describeStray(stray))
     if (stray !== null) return await this.#fail({ kind: 'other', status: 502, text: describeStray(stray) }, beganNs)
     if (hasChangedUploads()) return await this.#fail({ kind: 'other', status: 502, text: UPLOADS_CHANGED }, beganNs)
     if (hasWrittenRecord()) return await this.#fail({ kind: 'other', status: 502, text: RECORD_WRITTEN }, beganNs)
@@ -297,10 +304,22 @@ export class LedgerServer {
     if (!this.#hasPast) return false
     const limitMs = this.options.timeout * 1000
     world.endRequest()
-    if (!(await server.settle(isTimeout ? 0 : limitMs))) return false
+    const graceMs = this.#timeouts === 0 ? SLOW_REQUEST_MS : 0
+    if (!(await marks.uncounted(server.settle(isTimeout ? graceMs : limitMs)))) return false
     // It is chance how far the timers have come.
     if (isTimeout) world.catchUp(++this.#timeouts * (limitMs + TIMEOUT_MARGIN_MS))
     return server.isServing
+  }
+
+  /** Removes what the server has written beside its code. Returns false if that comes back. */
+  #dropStrays(): boolean {
+    const dropped = new Set<string>()
+    for (let stray = this.#collect(); stray !== null; stray = this.#collect()) {
+      if (dropped.has(stray) || this.#mirror.bin === undefined) return false
+      dropped.add(stray)
+      rmSync(join(this.#mirror.bin, relative('bin', stray)), { recursive: true, force: true })
+    }
+    return true
   }
 
   /** Kills the server and has the request undone. */

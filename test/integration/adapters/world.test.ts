@@ -98,7 +98,7 @@ seen.append(libc.setgid(os.getgid()))`
       const program = build('go', ['build', '-o', '%o', fixture('server.go')], { CGO_ENABLED: '0' })
       // Each request sleeps for 5 ms before it reads the clock.
       await expectAlikeAndNew(
-        [0, 1].map(() => adapt('http', ['bin/program'], [program], {}, ['timeout=60'])),
+        [0, 1].map(() => adapt('http', ['bin/program'], [program])),
         [5, 11, 1005, 1011, 1017, 2005]
       )
     })
@@ -200,7 +200,16 @@ seen = [result, left[1] // 10**6, (time.time_ns() - began) // 10**6]`
 
   it('runs no timer while the adapter is held up before it sends a request', async () => {
     const words = ['node', 'bin/server.cjs']
-    const args = ['--require', './bin/stall.cjs', 'bin/hp-adapter.mjs', 'http', 'timeout=60', '--', ...words]
+    const args = [
+      '--require',
+      './bin/stall.cjs',
+      'bin/hp-adapter.mjs',
+      'http',
+      'timeout=60',
+      'shutdown=true',
+      '--',
+      ...words
+    ]
     const { run } = adapt('http', words, [fixture('server.cjs'), fixture('stall.cjs')], { args })
     const [, { now }] = await run(['POST /tick', 'POST /'])
     expect(now - START_MS).toBe(1)

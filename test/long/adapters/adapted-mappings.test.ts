@@ -12,7 +12,7 @@ const PROJECT = {
     adapter: 'http',
     binary: '/usr/bin/python3',
     binargs: ['bin/app.py'],
-    adapteroptions: { timeout: 19, shutdown: false }
+    adapteroptions: { timeout: 19, shutdown: false, keepreader: 'sqlite' }
   }),
   'bin/app.py': serverOf('ready = None'),
   'state/z/store': '\0'.repeat(8192),

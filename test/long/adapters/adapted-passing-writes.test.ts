@@ -264,27 +264,14 @@ describe('a read asks for a ledger', CAN_TAKE_BACK, () => {
     expect(await judge(`fs.writeFileSync('invitations', '')`)).toEqual(STATE)
   })
 
-  it('for a new cookie, unless the server sets that in every response', async () => {
+  it('for a cookie that its caller has not sent', async () => {
     const { judge } = await open('const known = new Set()', { other: '' })
     const set = (name: string) =>
       `id = '${name}=' + crypto.randomUUID(); known.add(id); response.setHeader('set-cookie', id)`
     const session = `if (!known.has(headers.cookie)) { ${set('id')} }`
     expect(await judge(session)).toEqual('cookie')
-    expect(await judge(session, `id=${'0'.repeat(36)}`)).toEqual('session')
-    expect(await judge(session, 'id=shorter-than-the-next')).toEqual('cookie')
-    expect(await judge(set('whole'))).toBeNull()
+    expect(await judge(set('whole'), 'whole=older')).toBeNull()
     expect(await judge(`response.setHeader('set-cookie', ['lang=en', 'id=deleted-now; Max-Age=0'])`)).toBeNull()
-  })
-
-  it('for a session in memory, although a page such as a logout always makes a new one', async () => {
-    const { judge } = await open('const known = new Set()', { other: '' })
-    const renew = `id = 'id=' + crypto.randomUUID(); known.add(id); response.setHeader('set-cookie', id)`
-    const ofLedger = `id=${'0'.repeat(36)}`
-    for (const logouts of [1, 9]) {
-      for (let count = 0; count < logouts; count++) await judge(renew, ofLedger)
-      const page = await judge(`if (!known.has(headers.cookie)) { ${renew} }`, ofLedger)
-      expect(page).toEqual('session')
-    }
   })
 
   it("and that ledger's log line restarts no server, unlike a file that it may have cached", async () => {

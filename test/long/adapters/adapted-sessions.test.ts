@@ -33,11 +33,10 @@ it('takes a GET of a path that writes only through a ledger', async () => {
   expect(fileOf('logins')).toBe('x')
 })
 
-it('check gets past a login, and so finds sessions in memory and data beside the code', LONG, async () => {
-  // The login writes, so it reaches a ledger by itself. Only a page that stays a read misses the session.
+it('check gets past a login, and so finds data beside the code', LONG, async () => {
   const { code, stdout } = await check(['GET /login', 'POST /upload', 'GET /profile'])
   expect([code, stdout]).toEqual([1, expect.stringContaining('put "data": ["bin/upload"]')])
-  expect(stdout).toContain('add "writes": ["/*"]')
+  expect(stdout).toContain('no difference found')
 })
 
 it('check fails for a server that answers with an error', LONG, async () => {

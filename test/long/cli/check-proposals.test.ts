@@ -16,26 +16,21 @@ const SESSIONS = serverOf(
     const id = 'id=' + require('crypto').randomUUID()
     sessions.add(id)
     response.setHeader('set-cookie', id)
-    response.setHeader('content-type', 'text/html')
-    return '<link href="/static/a.css"><img src="/me.png">'
+    return ''
   }
-  if (line === 'GET /static/a.css') return 'p {}'
   return sessions.has(cookie) ? 'ada' : 'nobody'`
 )
 
 describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
-  it('refuses a server that logs users out on a network, and proposes the settings with which it works there', async () => {
+  it('passes a server with sessions in memory, which works on a network', async () => {
     const project = await makeProject(['POST /login', 'GET /me'], SESSIONS)
     const visit = async () => {
       const { call } = await startNetwork(project)
       const cookie = (await call('/login', { method: 'POST' })).headers.get('set-cookie') ?? ''
       return await (await call('/me', { headers: { cookie } })).text()
     }
-    const { ok, okWithSettings, settings } = await check(project)
-    expect([ok, await visit()]).toEqual([false, 'nobody'])
-    expect(settings).toEqual({ adapteroptions: { timeout: 60, writes: ['/*', '!/static/*.css'], shutdown: false } })
-    await check(project, '--write')
-    expect([okWithSettings, await visit()]).toEqual([true, 'ada'])
+    const { ok, settings } = await check(project)
+    expect([ok, settings, await visit()]).toEqual([true, {}, 'ada'])
   })
 
   it('starts a server that has its settings at most ten times, and says how far it is', async () => {

@@ -56,7 +56,7 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
       require('http').createServer((_, response) => response.end('metrics')).listen(2000)`,
       `fs.appendFileSync(__dirname + '/log/app.log', line)
       fs.writeFileSync(__dirname + '/spool/part', body), fs.rmSync(__dirname + '/spool/part')
-      if (body) setTimeout(() => fs.writeFileSync(file, notes), 200)
+      if (body) fs.writeFileSync(file, notes + body)
       return (notes += body)`,
       'setTimeout(() => server.listen(process.env.PORT), 3000)'
     )
@@ -70,8 +70,7 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
         ...KEPT.adapteroptions,
         timeout: 60,
         port: 8000,
-        local: ['bin/app.pid', 'bin/log/'],
-        linger: expect.any(Number)
+        local: ['bin/app.pid', 'bin/log/']
       }
     })
   })
@@ -102,7 +101,7 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
     expect(report.leaks).not.toEqual([])
   })
 
-  it('tells a message that is shown once from a session in memory that ends with a logout', async () => {
+  it('proposes nothing for a message that is shown once, or a session in memory that ends with a logout', async () => {
     const appOf = (show: string) =>
       serverOf(
         "let text = ''",
@@ -111,9 +110,9 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
         ${show}`
       )
     const once = await makeProject(['POST /in', 'GET /'], appOf("return [text, (text = '')][0]"), KEPT)
-    expect(await check(once)).toMatchObject({ ok: true, notes: [expect.stringContaining('input 2 differs')] })
+    expect(await check(once)).toMatchObject({ ok: true })
     const session = await makeProject(['POST /in', 'GET /', 'POST /out'], appOf('return text'), KEPT)
-    expect(await find(session)).toEqual([true, { writes: ['/*'] }])
+    expect(await find(session)).toEqual([true, {}])
   })
 
   it('refuses `keepreader` for a server that caches rows', NEEDS_PYTHON, async () => {

@@ -24,7 +24,8 @@ export function useAdapter() {
     words: string[],
     files: string[],
     more: TestOptions = {},
-    options = ['timeout=60']
+    // This runner undoes nothing, so it cannot serve a rehearsal.
+    options = ['timeout=60', ...(name === 'http' ? ['shutdown=true'] : [])]
   ) => {
     const dir = more.dir ?? makeDir()
     for (const folder of ['bin', 'state', 'cfg', 'hist', 'log']) mkdirSync(join(dir, folder))
