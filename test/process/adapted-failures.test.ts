@@ -47,7 +47,9 @@ it('a request that hangs, crashes or differs under an adapter costs only itself,
   }
   await post('/last')
   for (const url of urls) {
-    const notes = (await (await fetch(url)).text()).match(/\/\w+/g)?.filter((note) => note !== '/last')
+    // A server that has stayed is not ended in order to undo a request that only hangs.
+    const isCertain = (note: string) => note !== '/last' && note !== '/hang'
+    const notes = (await (await fetch(url)).text()).match(/\/\w+/g)?.filter(isCertain)
     expect(notes?.sort()).toEqual(honest.sort())
   }
 })
