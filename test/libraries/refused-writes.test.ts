@@ -57,7 +57,7 @@ async function start(language: 'node' | 'python', isResident = true) {
 
 const REFUSED = 'error: nö'
 const FAILED = 'error: the contract failed on this request'
-const WRITES = 'append write patch truncate stream copy rename remove rmtree child spawn'.split(' ')
+const WRITES = 'append write patch leak truncate stream copy rename remove rmtree child spawn'.split(' ')
 
 for (const language of ['node', 'python'] as const) {
   describe(`the ${language} library`, needsLanguage(language), () => {
@@ -76,6 +76,20 @@ for (const language of ['node', 'python'] as const) {
       const lines = ['append mkdir party', 'refuse', 'stores refuse', 'private refuse', 'mkdir refuse', 'create']
       const answers = ['[a=x dir]', REFUSED, REFUSED, REFUSED, REFUSED, FAILED]
       expect(await run(...lines)).toMatchObject({ answers, runs: 1 })
+    })
+
+    it('runs a ledger once if a refused request has opened a file for writing, and only read it', async () => {
+      const run = await start(language)
+      const answers = ['[a=x]', REFUSED, '[a=p]', REFUSED]
+      expect(await run('append', 'look refuse', 'patch', 'look refuse')).toMatchObject({ answers, runs: 1 })
+    })
+
+    it.for(['hold', 'log'])('undoes a write to a file that stays open, as after a restart: %s', async (step) => {
+      const run = await start(language)
+      await run(step)
+      expect(await run(step, 'refuse')).toMatchObject({ answers: ['[a=hh]', REFUSED], runs: 1 })
+      for (const program of ['running', 'restarted'])
+        expect((await run(`${step} refuse`, 'list')).answers, program).toEqual([REFUSED, '[a=hh]'])
     })
 
     it('gives the later requests the same random numbers with and without a second run', async () => {

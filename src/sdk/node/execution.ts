@@ -392,7 +392,7 @@ export class Execution {
       this.#draws = note.draws
       throw new Refusal(note.text)
     }
-    this.#ownWrites.beginRequest()
+    this.#ownWrites.beginRequest(this.#job.facts.undone !== undefined)
     return work()
   }
 

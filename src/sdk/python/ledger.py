@@ -73,7 +73,7 @@ class Ledger:
         self._is_in_request = False
         self._on_ledger_failure: str | None = None  # For the test harness.
         self._draws = self._output_bytes = self._request_count = 0
-        self._own_writes = None if self._read_only else _OwnWrites()
+        self._own_writes = None if self._read_only else _OwnWrites("undone" in facts)
         self._notes = _notes_of(facts)
         # Outputs are held back, so that the writes of a failed request can be withdrawn.
         self._outputs = {user: bytearray() for user in self.users}
