@@ -206,7 +206,7 @@ const limits = {
   'engine/mempool': { only: FORMATS },
   'storage/compare': { only: `${FORMATS} storage/state` },
   'engine/replication': { never: 'base/compat sdk' },
-  adapters: { nothingBut: 'sdk base/model/times-file base/model/close-watch node:' },
+  adapters: { nothingBut: 'sdk base/model/times-file base/model/close-watch base/model/server-memory node:' },
   governance: { never: 'base/compat sdk engine/mempool storage/compare' },
   'governance/programs': { only: `${FORMATS} base/compat contract config storage/state adapters` },
   users: { only: `${FORMATS} base/net engine/mempool/types config/user-limits` },

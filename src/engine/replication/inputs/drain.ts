@@ -4,7 +4,6 @@ import { formatCount } from '../../../base/util/format.ts'
 import type { ContractRunner } from '../../../contract/index.ts'
 import type { UnfinishedWork } from '../../api/data.ts'
 import type { ConsensusDriver } from '../driver/consensus-driver.ts'
-import type { Executor } from '../execution/executor.ts'
 import type { PeerChoice } from '../fetch/peer-choice.ts'
 import type { UserInputs } from './user-inputs.ts'
 
@@ -21,7 +20,7 @@ export interface DrainParts extends UnfinishedWork {
   peers: Pick<PeerChoice, 'validators'>
   driver: Pick<ConsensusDriver, 'quorum' | 'isValidator'>
   runner?: Pick<ContractRunner, 'serverMemory'>
-  executor?: Pick<Executor, 'saveServer'>
+  executor?: { saveServer(mayWait: () => boolean): Promise<void> }
   signal: AbortSignal
   log: Logger
 }
