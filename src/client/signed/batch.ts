@@ -186,6 +186,10 @@ export class SignedBatch {
     return this.facts.isResumed
   }
 
+  get wantsReceipts(): boolean {
+    return this.facts.wantsReceipts
+  }
+
   get lifeLeftMs(): number {
     return this.#madeMs + this.facts.lifeMs - performance.now()
   }
@@ -262,14 +266,23 @@ export class SignedBatch {
   /** A client that knows its network believes "no effect" only from the validators. */
   #verifyNoEffect(reply: NoAnswers): NoAnswers {
     if (this.settings.network === undefined || !this.#needsProof || reply.status !== 'not_executed') return reply
+    const flaw = this.#findFlawOfNoEffect(reply)
+    if (flaw === null) return reply
+    const reason = `it says that the request had no effect (${reply.reason}), but does not prove that: ${flaw}`
+    return { status: 'unknown', code: 'unproven', reason, seq: null }
+  }
+
+  isProvenWithoutEffect(reply: NoAnswers): boolean {
+    return this.#findFlawOfNoEffect(reply) === null
+  }
+
+  #findFlawOfNoEffect({ verdict }: NoAnswers): string | null {
     try {
-      if (reply.verdict === undefined)
-        throw new Error('it has no signatures of validators, who may be away or not updated')
-      checkNoEffectProof(reply.verdict, { user: this.user, content: this.content }, this.#proofOptions)
-      return reply
+      if (verdict === undefined) throw new Error('it has no signatures of validators, who may be away or not updated')
+      checkNoEffectProof(verdict, { user: this.user, content: this.content }, this.#proofOptions)
+      return null
     } catch (error) {
-      const reason = `it says that the request had no effect (${reply.reason}), but does not prove that: ${this.#describe(error)}`
-      return { status: 'unknown', code: 'unproven', reason, seq: null }
+      return this.#describe(error)
     }
   }
 

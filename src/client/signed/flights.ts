@@ -11,7 +11,7 @@
  * - A batch with a setback is resent only if no later batch is still at a node.
  * - A caller is told "refused" only if no node can have accepted the batch (`mayRun` is false).
  * - A request is signed again only if a receipt proves that it was not run. A lying node could otherwise have it run
- *   as often as it likes. For a series, any failure is enough that its caller would be told is safe to repeat.
+ *   as often as it likes. For a series, the validators' proof that its whole batch had no effect counts too.
  *
  * Example: batches 1 and 2 are sent, and the node rejects 1 as busy. If it rejects 2 as well, 1 is resent, and 2
  * follows after 1's outcome. If 2 runs instead, 1 must not run after it, so 1 fails. If another node may still have 1,
@@ -238,16 +238,23 @@ export class Flights {
       this.events.lostLedger({ notice: code === 'void' ? 'ledger_void' : 'execution_failed', seq, reason })
     }
     if (!this.#isFinal(flight, results)) this.#retry(flight, results)
-    else if (this.#maySplit(flight, results)) {
-      this.#flights.delete(flight)
-      this.events.split(flight.callers as Sender[])
-    } else this.#giveUp(flight, results, url)
+    else if (this.#wantsSplit(flight, results)) this.#split(flight, results, url)
+    else this.#giveUp(flight, results, url)
   }
 
-  /** True if no request of the batch can run any more, and one of them may have caused that. */
-  #maySplit({ callers, number, mayRun }: Flight, { status, seq }: NoAnswers): boolean {
+  /** True if a ledger has failed with a batch of a series, and a single request of it may be the cause. */
+  #wantsSplit({ callers, number }: Flight, { status, seq }: NoAnswers): boolean {
     if (number !== this.#made || callers.length < 2 || !(callers[0] as Sender).request.isInSeries) return false
-    return status === 'not_executed' ? seq !== null : status === 'refused' && !mayRun
+    return status === 'not_executed' && seq !== null
+  }
+
+  /** A node gathers the proof only for a batch that wants receipts, so the batch may have to be sent once more. */
+  #split(flight: Flight, reply: NoAnswers, url: string): void {
+    if (flight.batch.isProvenWithoutEffect(reply)) {
+      this.#flights.delete(flight)
+      this.events.split(flight.callers as Sender[])
+    } else if (flight.batch.wantsReceipts) this.#giveUp(flight, reply, url)
+    else flight.batch.demandReceipts()
   }
 
   /** Requests that were not run are sent again, unless they would then run after a later request. */

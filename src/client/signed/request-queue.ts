@@ -22,7 +22,7 @@ export interface Outgoing {
   /** Only an input of `send` has this. It goes unsigned if the network takes that. */
   sendUnsigned?: () => Promise<Executed>
   /**
-   * The requests of a series travel one batch at a time. A batch that fails as a whole can then be repeated in halves,
+   * The requests of a series travel one batch at a time. A batch whose ledger fails can then be repeated in halves,
    * so that a bad request fails alone, and the others keep their order.
    */
   isInSeries?: boolean

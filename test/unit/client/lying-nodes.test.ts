@@ -4,7 +4,7 @@ import { decodeRequestBatch } from '../../../src/base/codec/request-batch.ts'
 import type { Outcome } from '../../../src/users/requests/types.ts'
 import { SIGNERS } from '../storage/ledger/chain.ts'
 import { configOf, PaperNetwork } from '../users/requests/rig.ts'
-import { connect, PaperNodes, silence } from './paper-nodes.ts'
+import { connect, PaperNodes, silence, textsOf } from './paper-nodes.ts'
 
 const HOUR_MS = 3_600_000
 const FORGOTTEN: Outcome = { status: 'unknown', code: 'forgotten', reason: 'it is too long ago' }
@@ -84,4 +84,19 @@ describe("a node whose clock is ahead of the user's, and which has forgotten the
     const client = await connect([first, await nodes.start(() => FORGOTTEN)], { sign: true })
     expect([await codeOf(client.request('a')), nodes.executed]).toEqual(['unknown_outcome', [['a']]])
   })
+})
+
+it.for<Outcome>([
+  { status: 'not_executed', code: 'failed', reason: 'the program has crashed', seq: 2 },
+  { status: 'refused', code: 'contract_error', reason: 'you may not send this request' }
+])('a series runs no request twice if a node runs it, and says $status', async (lie) => {
+  const nodes = new PaperNodes()
+  const node = await nodes.start(async (submission) => {
+    const answered = await nodes.run(submission)
+    return textsOf(submission).length > 1 ? lie : answered
+  })
+  const client = await connect([node])
+  const lines = ['a', 'b', 'c']
+  await Promise.allSettled(lines.map((line) => client.requestInSeries(Buffer.from(line))))
+  expect(nodes.executed).toEqual([['a'], ['b', 'c']])
 })
