@@ -86,8 +86,8 @@ export class EventRanges {
       return gapOf(loss, String(Math.min(lostTo, end)))
     }
     const reached = await this.cursorAt(last, asker)
-    if (choice.unlisted !== undefined && last === end && this.signsUnlisted()) {
-      const reason = describeUnlisted(choice.unlisted, published)
+    if (choice.listed.length === 0 && last === end && this.signsUnlisted()) {
+      const reason = describeUnlisted(choice.patterns, published)
       lines.push(encodeStatus({ type: 'unlisted', reason, isAddressable: !published.addressesNobody }, JSON_LINES))
     }
     lines.push(encodeStatus({ type: 'progress', isLive: last === end, cursor: reached }, JSON_LINES))

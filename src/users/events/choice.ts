@@ -36,8 +36,6 @@ export interface Choice extends Wish {
   masks: readonly number[]
   /** True if every topic of the subscriber is public. */
   isWhole: boolean
-  /** A pattern of the subscriber that no public topic matches. */
-  unlisted: string | undefined
   /** The cache key, which is equal for equal patterns, formats and public topics. */
   key: string
 }
@@ -55,6 +53,5 @@ export function choose({ patterns, format, user }: Wish, published: PublicTopics
   const masks = masksOf(listed.includes('*') ? patterns : listed.map((each) => (suffixOf(each) === null ? each : '*')))
   if (user !== undefined) masks.push(PRIVATE_MASK)
   const isWhole = patterns.every((own) => isListed(listed, own))
-  const unlisted = patterns.find((own) => !listed.some((each) => overlap(each, own)))
-  return { patterns, format, user, listed, masks, isWhole, unlisted, key: `${format.name} ${published.id} ${patterns}` }
+  return { patterns, format, user, listed, masks, isWhole, key: `${format.name} ${published.id} ${patterns}` }
 }

@@ -146,15 +146,15 @@ export class ServedSubscription {
     this.#send()
   }
 
-  /** Refuses a topic on which the program can send this subscriber nothing. */
+  /** Refuses a subscriber to whom the program can send nothing on any of its topics. */
   #findRefusal(): Refusal | null {
     if (this.#chosen === null) return null
     const { published, choice } = this.#chosen
     const { user, hearsOfWithheld } = this.subscriber
     // A live list names topics that its contract need not use, and checks its rows itself.
     const mayWait = user !== undefined && (hearsOfWithheld || !published.addressesNobody)
-    if (choice.unlisted === undefined || mayWait) return null
-    return { code: 'not_public', reason: describeUnlisted(choice.unlisted, published), isFinal: true }
+    if (choice.listed.length > 0 || mayWait) return null
+    return { code: 'not_public', reason: describeUnlisted(choice.patterns, published), isFinal: true }
   }
 
   #choose(): Choice | null {

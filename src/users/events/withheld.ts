@@ -16,10 +16,11 @@ const TOPICS_LOGGED = 8
 export const describeWithheld = (topic: string): string =>
   `only integrations get the events on ${topic}, because the network is closed. To reach some users, use emitTo. To let anybody read them, add the topic to "publicevents" in contract.json`
 
-/** Why a subscriber can get nothing on a pattern that is not public: it has no key, or the program addresses nobody. */
-export function describeUnlisted(pattern: string, { addressesNobody }: PublicTopics): string {
-  if (addressesNobody) return describeWithheld(pattern)
-  return `the network is closed, and its contract.json does not list ${pattern} in "publicevents": subscribe with a key (\`--key\`, or a signature over HTTP) to get the events that are addressed to your key, or send an integration's token`
+/** Why a subscriber can get nothing on patterns that are not public: it has no key, or the program addresses nobody. */
+export function describeUnlisted(patterns: readonly string[], { addressesNobody }: PublicTopics): string {
+  const topics = patterns.join(', ')
+  if (addressesNobody) return describeWithheld(topics)
+  return `the network is closed, and its contract.json does not list ${topics} in "publicevents": subscribe with a key (\`--key\`, or a signature over HTTP) to get the events that are addressed to your key, or send an integration's token`
 }
 
 /**

@@ -70,18 +70,21 @@ describe('in a closed network', () => {
     expect(listeners[0]?.heard).toEqual([])
   })
 
-  it('a topic that can have no event is refused beside others, after the stored events', async () => {
+  it('a subscription is refused only if none of its topics can have events, and after the stored ones', async () => {
     const topics = { ...listOf('prices/*'), addressesNobody: true }
     const { subscribe } = startClosed(topics, new MemoryArchive(['', `prices/gold 1\n~${ADA} invoices/8 2\n`]))
     const listeners = [
       subscribe(['invoices/*', 'prices/*'], '0'),
+      // These are the topics of a live list in release 0.13, which does not ask for the message `withheld`.
+      subscribe(['prices/*', 'prices:*', '*:reread'], '0', { user: ADA }),
       subscribe(['invoices/*'], '0', { user: ADA }),
       subscribe(['prices/*'], '0', { user: ADA }),
       subscribe(['invoices/*'], '0', { user: ADA, hearsOfWithheld: true })
     ]
     await pass()
     expect(listeners.map(({ values, refusal }) => [values, refusal?.code])).toEqual([
-      [[1], 'not_public'],
+      [[1], undefined],
+      [[1], undefined],
       [[2], 'not_public'],
       [[1], undefined],
       [[2], undefined]
