@@ -21,12 +21,12 @@ export function checkpointAt(dir: string, seq: number, bytes: number): Checkpoin
   return { seq, bytes, path: join(checkpointsDir(dir), `${seq}-${bytes}`) }
 }
 
-/** Lists the checkpoints of a node directory, oldest first. */
+/** Lists the checkpoints of a node directory, oldest first. Ledger 0 has none: that name is the undo log's. */
 export async function listCheckpoints(dir: string): Promise<Checkpoint[]> {
   const names = await listIfThere(checkpointsDir(dir))
   return names
     .flatMap((name) => {
-      const match = /^(\d{1,15})-(\d{1,15})$/.exec(name)
+      const match = /^([1-9]\d{0,14})-(\d{1,15})$/.exec(name)
       return match === null ? [] : [checkpointAt(dir, Number(match[1]), Number(match[2]))]
     })
     .sort((a, b) => a.seq - b.seq)

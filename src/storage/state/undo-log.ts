@@ -14,7 +14,7 @@ import { readAtSync } from '../../base/util/file-io.ts'
 import { listIfThere, withFd } from '../../base/util/files.ts'
 import { Pacer } from '../../base/util/pacer.ts'
 import { orElse } from '../../base/util/thrown.ts'
-import { checkpointsDir } from './checkpoint-files.ts'
+import { checkpointAt } from './checkpoint-files.ts'
 import { OPEN_READ } from './disk/files.ts'
 import { BLOCK_BYTES } from './disk/limits.ts'
 import { weightOf } from './snapshot/overlay.ts'
@@ -36,7 +36,8 @@ interface UndoRecord {
   bytes: number
 }
 
-const undoDir = (dir: string): string => join(checkpointsDir(dir), 'undo')
+/** Release 0.13 takes this for a pruned checkpoint. So it removes the log after a rollback, with the deleted data in it. */
+const undoDir = (dir: string): string => checkpointAt(dir, 0, 0).path
 const pathOf = (dir: string, { number, seq, bytes }: UndoRecord): string =>
   join(undoDir(dir), `${number}-${seq}-${bytes}`)
 

@@ -130,6 +130,9 @@ it('keeps the undo log within its share, and erases it with the ledgers', async 
   }
   for (let seq = 1; seq <= 5; seq++) await execute(seq, `${seq}`)
   expect(await listSeqs()).toEqual([3, 4, 5])
+  // After a rollback, release 0.13 erases only the folders that have the name of a checkpoint.
+  expect(fs.readdirSync(join(dir, 'hist/checkpoints')).filter((name) => !/^\d+-\d+$/.test(name))).toEqual([])
+  expect((await listCheckpoints(dir)).map(({ seq }) => seq)).toEqual([1])
   first = 5
   await checkpoints.removePruned()
   expect(await listSeqs()).toEqual([5])
