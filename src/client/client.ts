@@ -6,6 +6,7 @@
 
 import { answerOfRead, isFrame, splitFrames, tryDecodeText } from '../base/codec/frames.ts'
 import type { RequestAnswer } from '../base/model/index.ts'
+import { Semaphore } from '../base/util/semaphore.ts'
 import { checkUrls } from './addresses.ts'
 import { CallLine, LINES } from './calls/line.ts'
 import { ClientEmitter, type ClientEvents, type Output } from './client-events.ts'
@@ -13,7 +14,7 @@ import { Connector } from './connector.ts'
 import { HotPocketClientError } from './errors.ts'
 import type { SubscribeOptions, Subscription } from './events/subscription.ts'
 import { Subscriptions } from './events/subscriptions.ts'
-import { type DownloadOptions, download, type FileFacts } from './files/download.ts'
+import { type DownloadOptions, download, type FileFacts, OPENINGS_AT_ONCE } from './files/download.ts'
 import { type LinkOptions, makeLink } from './files/link.ts'
 import { Uploader, type UploadOptions } from './files/uploader.ts'
 import { copyMessage, decodeAnswer, encodeLine, encodeMessage, type Message } from './frames.ts'
@@ -64,6 +65,7 @@ export class HotPocketClient {
   readonly #requests = new PendingRequests()
   readonly #line: CallLine = new CallLine((reason) => this.#connector.leave(reason))
   readonly #uploader = new Uploader(this.#line, (message, options) => this.request(message, options))
+  readonly #openings = new Semaphore(OPENINGS_AT_ONCE)
   readonly #maker: BatchMaker
   readonly #outbox: Outbox
   readonly #sends: Sends
@@ -255,15 +257,20 @@ export class HotPocketClient {
   }
 
   /** Resolves with a view of the node's message, which holds the connection's tag and must not reach the caller. */
-  #read(input: string | Uint8Array, options: ReadOptions): Promise<Uint8Array> {
+  #read(input: string | Uint8Array, options: ReadOptions, isOpening = false): Promise<Uint8Array> {
     return this.#line.withDeadline(
       options,
       async (signal) => {
         const [content, after] = [encodeMessage(input), afterOf(options)]
-        if (options.onCutOff === undefined) return await this.#reader.readCurrent(content, after, signal)
-        const { bytes, cutOff } = await this.#reader.read(content, after, signal)
-        if (cutOff !== null) options.onCutOff(cutOff)
-        return bytes
+        const release = isOpening ? await this.#openings.take(signal) : null
+        try {
+          if (options.onCutOff === undefined) return await this.#reader.readCurrent(content, after, signal)
+          const { bytes, cutOff } = await this.#reader.read(content, after, signal)
+          if (cutOff !== null) options.onCutOff(cutOff)
+          return bytes
+        } finally {
+          release?.()
+        }
       },
       'reads'
     )
@@ -308,7 +315,7 @@ export class HotPocketClient {
   download(message: Message, options?: DownloadOptions & { to?: undefined }): Promise<File>
   download(message: Message, options: DownloadOptions): Promise<Pick<File, 'name' | 'type' | 'size'>>
   async download(message: Message, options: DownloadOptions = {}): Promise<FileFacts> {
-    return await download((input) => this.#read(input, options), encodeLine(message), options)
+    return await download((input, isOpening) => this.#read(input, options, isOpening), encodeLine(message), options)
   }
 
   /**

@@ -1,5 +1,7 @@
 /** First-in, first-out semaphores with abortable waits. async-mutex can only cancel all waiters at once. */
 
+import type { Signal } from './light-signal.ts'
+
 /** Grants at most `max` permits at a time, in order of arrival. */
 export class Semaphore {
   readonly #max: number
@@ -19,7 +21,7 @@ export class Semaphore {
   }
 
   /** Returns an idempotent function that releases the permit. Rejects with the signal's reason. */
-  async take(signal: AbortSignal): Promise<() => void> {
+  async take(signal: Signal): Promise<() => void> {
     signal.throwIfAborted()
     if (this.#active >= this.#max) await this.#wait(signal)
     else this.#active += 1
@@ -34,7 +36,7 @@ export class Semaphore {
     }
   }
 
-  #wait(signal: AbortSignal): Promise<void> {
+  #wait(signal: Signal): Promise<void> {
     return new Promise((resolve, reject) => {
       const start = (): void => {
         signal.removeEventListener('abort', leave)
@@ -44,7 +46,7 @@ export class Semaphore {
         this.#waiting.splice(this.#waiting.indexOf(start), 1)
         reject(signal.reason)
       }
-      signal.addEventListener('abort', leave, { once: true })
+      signal.addEventListener('abort', leave)
       this.#waiting.push(start)
     })
   }
@@ -63,7 +65,7 @@ export class KeyedSemaphore<K> {
     return this.#byKey.size
   }
 
-  async take(key: K, signal: AbortSignal): Promise<() => void> {
+  async take(key: K, signal: Signal): Promise<() => void> {
     const semaphore = this.#byKey.getOrInsertComputed(key, () => new Semaphore(this.#max))
     const forgetIdle = (): void => {
       if (semaphore.isIdle && this.#byKey.get(key) === semaphore) this.#byKey.delete(key)

@@ -31,8 +31,10 @@ export interface DownloadOptions extends ReadOptions {
 }
 
 export type FileFacts = Pick<File, 'name' | 'type' | 'size'>
-type Read = (input: Uint8Array) => Promise<Uint8Array>
+type Read = (input: Uint8Array, isOpening: boolean) => Promise<Uint8Array>
 
+/** Each opening may bring 7 MiB, and a node closes a connection for which more than 32 MiB wait. */
+export const OPENINGS_AT_ONCE = 4
 const PART_BYTES = { least: 32 * 1024, first: 256 * 1024, most: 1024 * 1024 }
 /** The connection's other calls wait behind a part, so parts shrink on a slow link. */
 const PART_MS = { short: 2000, long: 5000 }
@@ -68,29 +70,31 @@ async function readParts(
   const id = bytesToHex(randomBytes(16))
   const ask = (start: number, length: number) => readPart(read, line, { id, start, length })
   const opening = await retry(() => ask(OPENING, 0), signal)
-  const { size } = opening.head
+  let { head } = opening
   let received = 0
   const keep = async ({ bytes }: FilePart): Promise<void> => {
     received += bytes.length
     // A view of the node's message would give away the connection's tag.
     await take(bytes.slice())
-    onProgress?.(received, size)
+    onProgress?.(received, head.size)
   }
-  if (opening.bytes.length === size) await keep(opening)
-  for (let length = PART_BYTES.first; received < size;) {
+  if (opening.bytes.length === head.size) await keep(opening)
+  for (let length = PART_BYTES.first; received < head.size;) {
     const askedMs = performance.now()
     const part = await retry(() => ask(received, length), signal)
     const tookMs = performance.now() - askedMs
-    if (!isSameVersion(part.head, opening.head)) throw badAnswer(FILE_CHANGED)
+    // The first bytes choose the version, so a file of one part may change at any time.
+    if (received === 0) head = part.head
+    if (!isSameVersion(part.head, head)) throw badAnswer(FILE_CHANGED)
     await keep(part)
     if (tookMs < PART_MS.short) length = Math.min(2 * length, PART_BYTES.most)
     else if (tookMs > PART_MS.long) length = Math.max(length / 2, PART_BYTES.least)
   }
-  return factsOf(opening.head)
+  return factsOf(head)
 }
 
 async function readPart(read: Read, line: Uint8Array, question: PartQuestion): Promise<FilePart> {
-  const output = await read(concatBytes(encodeQuestion(question), line))
+  const output = await read(concatBytes(encodeQuestion(question), line), question.start === OPENING)
   const part = parsePart(payloadOf(output, question.id), question)
   if (part === null) throw badAnswer(NOT_A_FILE)
   return part

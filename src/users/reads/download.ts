@@ -19,6 +19,7 @@ import {
   isSameVersion,
   NO_FILE,
   OPENING,
+  PART_BYTES,
   type PartQuestion,
   parsePart
 } from '../../base/codec/file-parts.ts'
@@ -66,13 +67,14 @@ export class Download {
 
   /** Runs the read. Returns its output instead if the answer is not a file. */
   static async open(run: RunRead): Promise<Download | Buffer> {
-    const opening = { id: newId(), start: OPENING, length: 0 }
-    const first = await run(new Uint8Array(), opening.id)
+    const id = newId()
+    const first = await run(new Uint8Array(), id)
     const output = joinOutputs(first)
-    // An older library ignores the option, and so has to be asked.
+    // An older library ignores the option, and knows no opening. A small file must still come with one read.
     const isOffer = output.subarray(0, OFFER.length).equals(OFFER)
-    const answer = isOffer ? await run(encodeQuestion(opening), opening.id) : first
-    const part = partOf(isOffer ? joinOutputs(answer) : output, opening)
+    const question = isOffer ? { id, start: 0, length: PART_BYTES } : { id, start: OPENING, length: 0 }
+    const answer = isOffer ? await run(encodeQuestion(question), id) : first
+    const part = partOf(isOffer ? joinOutputs(answer) : output, question)
     return part === null ? output : new Download(run, part, answer)
   }
 

@@ -1,6 +1,10 @@
 /** Each transfer here takes several times as long as the deadline that it must outlast. */
 import { expect, it, onTestFinished } from 'vitest'
 import { wsOpener } from '../../../src/client/node.ts'
+import { FileAnswer } from '../../../src/sdk/node/file-answer.ts'
+import { encodeFileOfRead } from '../../../src/sdk/node/file-parts.ts'
+import type { Reads } from '../../../src/users/reads/types.ts'
+import { createPrototypeProtocol } from '../../../src/users/websocket/protocol.ts'
 import { openSlowLink } from '../../helpers/slow-link.ts'
 import { connect, PaperNodes } from '../../unit/client/paper-nodes.ts'
 import { RawUser, startServer, type TestServer, until } from '../../unit/users/helpers.ts'
@@ -34,4 +38,18 @@ it('a client stays with its node while a large request leaves and its answer arr
   const client = await connect([link, other], { patienceMs: 3000, openWebSocket: wsOpener({}, 1500) })
   expect(await client.request('a'.repeat(64_000))).toBe('A'.repeat(64_000))
   expect([link.connections, other.got.length]).toEqual([1, 0])
+})
+
+it('a client keeps its connection while it downloads more computed files than a node buffers for it', async () => {
+  const file = new FileAnswer(Buffer.alloc(7_000_000, 'a'))
+  const readWithSeq: Reads['readWithSeq'] = async (_user, _content, _signal, { download } = {}) => ({
+    outputs: [Buffer.from(encodeFileOfRead(file, null, download), 'latin1')],
+    seq: 1
+  })
+  const node = await startServer({ protocol: createPrototypeProtocol({ readWithSeq, toldSeq: 1 } as Reads) })
+  onTestFinished(() => node.server.stop())
+  const link = await behindLink(node, 50_000)
+  const client = await connect([link])
+  const files = await Promise.all(Array.from({ length: 10 }, () => client.download('report')))
+  expect([files.map(({ size }) => size), link.connections]).toEqual([Array(10).fill(file.size), 1])
 })

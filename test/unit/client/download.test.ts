@@ -71,6 +71,11 @@ it('takes one read for a computed file', async () => {
   expect(Buffer.alloc(4_000_000, '0').equals(Buffer.from(await file.arrayBuffer()))).toBe(true)
 })
 
+it('takes the version of the first bytes, if the opening has brought none', async () => {
+  const file = await fetchFrom((count) => stored(Buffer.from('a'.repeat(count + 1))))
+  expect(await file.text()).toBe('aa')
+})
+
 it('goes on after a busy node', async () => {
   const file = await fetchFrom((count) => (count === 2 ? Promise.reject(new HotPocketClientError('busy', '')) : FILE))
   expect(BYTES.equals(Buffer.from(await file.arrayBuffer()))).toBe(true)

@@ -72,6 +72,19 @@ describe('a file as the answer of a read', () => {
     expect((await ask(READ)).bytes.equals(bytes)).toBe(true)
   })
 
+  it('is one answer of such a library if it is small, however often it changes', async () => {
+    let reads = 0
+    const { ask } = await startWith((input) => {
+      const text = `read ${reads++}`
+      const head = JSON.stringify({ name: 'a', type: '', size: text.length, hash: text })
+      const [question] = openPartQuestion(input)
+      if (question === null) return `\x1efile json ${head}\n`
+      const { id, start, length } = question
+      return `\x1e${id} bytes ${head}\\n${text.slice(start, start + length)}\n`
+    })
+    expect(await ask(READ)).toMatchObject({ status: 200, text: 'read 1' })
+  })
+
   it('never mixes two versions of a file that exceeds an answer', async () => {
     let reads = 0
     const { ask } = await serving(() => new FileAnswer(Buffer.alloc(7_400_000, `${Math.floor(reads++ / 2)}`)))
