@@ -58,8 +58,9 @@ export class ConnectionDownloads {
 
   async #answer({ id, start, length }: PartQuestion, message: Buffer, reply: Reply): Promise<void> {
     const known = this.#open.get(id)
+    // Only reads and the disk pace a connection's questions, so one that brings no bytes costs a read.
     const download =
-      start !== OPENING && known?.message.equals(message)
+      length > 0 && known?.message.equals(message) && start < known.download.head.size
         ? known.download
         : await Download.open((prefix, download) => this.#read(Buffer.concat([prefix, message]), download))
     if (!(download instanceof Download)) {

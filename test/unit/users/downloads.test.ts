@@ -21,14 +21,11 @@ function start(contract: (message: string, id: string) => string, isTaken = Prom
   }))
   const downloads = new ConnectionDownloads(read)
   const replies: string[] = []
-  const ask = (start: number, message = 'mine') =>
-    downloads.take(
-      Buffer.concat([encodeQuestion({ id: ID, start, length: 1e9 }), Buffer.from(message)]),
-      (...pieces) => {
-        replies.push(`${Buffer.concat(pieces)}`)
-        return isTaken
-      }
-    )
+  const ask = (start: number, message = 'mine', length = 1e9) =>
+    downloads.take(Buffer.concat([encodeQuestion({ id: ID, start, length }), Buffer.from(message)]), (...pieces) => {
+      replies.push(`${Buffer.concat(pieces)}`)
+      return isTaken
+    })
   return { ask, replies, read, lend }
 }
 
@@ -45,6 +42,13 @@ it('sends parts without the contract until its consent is old, and for no other 
   vi.advanceTimersByTime(500)
   await ask(0)
   expect([replies.at(-3), replies.at(-1)]).toEqual(Array(2).fill(`\x1e${ID} error not yours\n`))
+})
+
+it('runs a read for each question that brings no bytes, so that a flood of them is paced', async () => {
+  const { ask, read } = start((_, id) => partUnder(id))
+  await ask(OPENING)
+  for (let count = 0; count < 3; count++) await ask(0, 'mine', 0)
+  expect(read).toHaveBeenCalledTimes(4)
 })
 
 it('sends no upload for a part that a contract has only echoed', async () => {
