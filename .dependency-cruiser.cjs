@@ -70,6 +70,13 @@ module.exports = {
       from: { pathNot: '^src/engine/' },
       to: { path: '^src/engine/replication/', pathNot: '^src/engine/replication/(open|stopped)\\.ts$' }
     },
+    {
+      name: 'adapters-entry',
+      comment: 'only a folder named adapters knows more of them than their index.ts',
+      severity: 'error',
+      from: { pathNot: '/adapters/' },
+      to: { path: '^src/(users/http/service/)?adapters/', pathNot: '/adapters/index\\.ts$' }
+    },
     ruleOfEntries('config', 'index user-limits names specs'),
     ruleOfEntries(
       'storage',

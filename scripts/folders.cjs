@@ -206,7 +206,10 @@ const limits = {
   'engine/mempool': { only: FORMATS },
   'storage/compare': { only: `${FORMATS} storage/state` },
   'engine/replication': { never: 'base/compat sdk' },
-  adapters: { nothingBut: 'sdk base/model/times-file base/model/close-watch base/model/server-memory node:' },
+  adapters: {
+    nothingBut:
+      'sdk base/model/times-file base/model/close-watch base/model/server-memory base/util/process-table node:'
+  },
   governance: { never: 'base/compat sdk engine/mempool storage/compare' },
   'governance/programs': { only: `${FORMATS} base/compat contract config storage/state adapters` },
   users: { only: `${FORMATS} base/net engine/mempool/types config/user-limits` },
@@ -218,7 +221,7 @@ const limits = {
   },
   'operator/web-console': { only: 'base/logs operator/admin-api' },
   'operator/backup': {
-    only: `${FORMATS} base/logs/command-log base/system config storage/ledger storage/state engine/replication/stopped adapters/options adapters/machine network/peers/saved-peers users/integrations/store operator/admin-api`
+    only: `${FORMATS} base/logs/command-log base/system config storage/ledger storage/state engine/replication/stopped adapters/index network/peers/saved-peers users/integrations/store operator/admin-api`
   },
   'operator/query': { only: 'sdk operator/admin-api/query' },
   node: {

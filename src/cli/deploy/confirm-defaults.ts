@@ -2,7 +2,7 @@
  * Stops `deploy`, `dev` and `devnet` from replacing a program by one with other defaults of the adapter, until the operator
  * has seen the changes and has confirmed them.
  */
-import { adaptedOf } from '../../adapters/arguments.ts'
+import { adaptedOf } from '../../adapters/index.ts'
 import { CliError } from '../errors.ts'
 import { describeChangedDefaults, findRelease } from '../project/adapters/changed-defaults.ts'
 import { printable, printNote } from '../terminal/output.ts'

@@ -2,7 +2,7 @@
 
 import { readFile, stat } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
-import { type AdapterOptions, OPTION_NAMES } from '../../adapters/options.ts'
+import { type AdapterOptions, OPTION_NAMES } from '../../adapters/index.ts'
 import { decodeSavedText, NOT_UTF8 } from '../../base/util/saved-text.ts'
 import { errorCodeOf } from '../../base/util/thrown.ts'
 import {

@@ -3,8 +3,7 @@
  * approves on all nodes, and waits for the program's trial, which is its first execution.
  */
 import { setTimeout as delay } from 'node:timers/promises'
-import { adaptedOf, toArguments } from '../../adapters/arguments.ts'
-import { ADAPTER_FILE } from '../../adapters/options.ts'
+import { ADAPTER_FILE, adaptedOf, toArguments } from '../../adapters/index.ts'
 import { WIRE } from '../../base/model/wire.ts'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.ts'
 import { ProgramStore } from '../../governance/deploy/store.ts'

@@ -1,6 +1,6 @@
 /** Keeps secret keys, backups and ledger exports out of a program and an initial state, which every peer can fetch. */
 import { lstatSync } from 'node:fs'
-import { SEED_DATA } from '../../adapters/data.ts'
+import { SEED_DATA } from '../../adapters/index.ts'
 import { isWithin } from '../../base/util/is-within.ts'
 import { tryParseJson } from '../../base/util/json.ts'
 import { forEachFile, readPart } from '../../governance/programs/files.ts'

@@ -10,8 +10,7 @@
 
 import { readdir, realpath, stat } from 'node:fs/promises'
 import { basename, dirname, join, relative, resolve } from 'node:path'
-import { findCoveredData } from '../../adapters/local.ts'
-import { type AdapterName, describeIdleOptions } from '../../adapters/options.ts'
+import { type AdapterName, describeIdleOptions, findCoveredData } from '../../adapters/index.ts'
 import { checkLibraries } from '../../base/compat/old-libraries.ts'
 import { exists, ifThere, isFile, makeDirs, statOrNull } from '../../base/util/files.ts'
 import { listSome } from '../../base/util/format.ts'

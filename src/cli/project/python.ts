@@ -6,7 +6,7 @@
 
 import { readFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
-import { adaptedOf } from '../../adapters/arguments.ts'
+import { adaptedOf } from '../../adapters/index.ts'
 import { findInPath } from '../../base/util/executable.ts'
 import { ifThere } from '../../base/util/files.ts'
 import {

@@ -3,7 +3,7 @@
  * although the adapter needs it only until the state lists the path as provided.
  */
 import { join } from 'node:path'
-import { RECORD, SEED_DATA } from '../../adapters/data.ts'
+import { RECORD, SEED_DATA } from '../../adapters/index.ts'
 import type { Hash } from '../../base/model/index.ts'
 import { exists } from '../../base/util/files.ts'
 import { contractPaths, isDeployed } from '../../config/index.ts'

@@ -4,7 +4,7 @@
  */
 
 import type { Logger } from 'pino'
-import { checkAdapter } from '../../adapters/release.ts'
+import { checkAdapter } from '../../adapters/index.ts'
 import type { Hash } from '../../base/model/index.ts'
 import { messageOf } from '../../base/util/thrown.ts'
 import { isDeployed, type NodeConfig } from '../../config/index.ts'

@@ -4,8 +4,7 @@
  *
  * Such a program works otherwise, and a slow server may need its `timeout` only to start, so nothing is refused.
  */
-import { adaptedOf } from '../../adapters/arguments.ts'
-import { budgetMsOf, DEFAULT_OPTIONS, openRequestsOf } from '../../adapters/options.ts'
+import { adaptedOf, budgetMsOf, DEFAULT_OPTIONS, openRequestsOf } from '../../adapters/index.ts'
 import { parseSettings } from '../../config/index.ts'
 import type { ProgramCommand } from './manifest.ts'
 

@@ -7,7 +7,7 @@
 import { existsSync } from 'node:fs'
 import { realpath } from 'node:fs/promises'
 import { basename, isAbsolute, join } from 'node:path'
-import { adaptedOf } from '../../adapters/arguments.ts'
+import { adaptedOf } from '../../adapters/index.ts'
 import { messageOf, orElse } from '../../base/util/thrown.ts'
 import { findAskedPython, findNodePython } from '../../contract/adapted-python.ts'
 import { resolveBinary } from '../../contract/binary.ts'

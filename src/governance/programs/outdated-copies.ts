@@ -1,7 +1,7 @@
 /** A program carries its own copy of the adapter or of a contract library. This finds one that is too old to be deployed. */
 
 import { join, relative } from 'node:path'
-import { checkAdapter } from '../../adapters/release.ts'
+import { checkAdapter } from '../../adapters/index.ts'
 import { checkLibraries } from '../../base/compat/old-libraries.ts'
 import { listFilesBelow } from '../../base/util/file-texts.ts'
 

@@ -9,7 +9,7 @@
 
 import { lstat, readdir, realpath, rm, rmdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { FOLDER_MARK, SEED_DATA } from '../../adapters/data.ts'
+import { FOLDER_MARK, SEED_DATA } from '../../adapters/index.ts'
 import { replaceFile } from '../../base/util/durable-file.ts'
 import { ifThere } from '../../base/util/files.ts'
 import { isWithin } from '../../base/util/is-within.ts'

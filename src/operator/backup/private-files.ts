@@ -23,7 +23,7 @@ import {
   symlink
 } from 'node:fs/promises'
 import { dirname, join, posix, relative, resolve } from 'node:path'
-import { MIRROR_FOLDER } from '../../adapters/options.ts'
+import { MIRROR_FOLDER } from '../../adapters/index.ts'
 import { readPieces, readRange, withFd, withOpen } from '../../base/util/files.ts'
 import { formatBytes } from '../../base/util/format.ts'
 import { isWithin } from '../../base/util/is-within.ts'

@@ -3,7 +3,7 @@
  * a healthy upload may take hours and print nothing. So progress is the bytes that the tool and its children read and
  * write, on files, pipes and sockets, as Linux counts them in /proc/PID/io.
  */
-import { isAlive, readRecord, withDescendants } from '../../adapters/machine.ts'
+import { isAlive, readRecord, withDescendants } from '../../base/util/process-table.ts'
 
 export const STALL = {
   /** Long enough for the tools' own timeouts, and for a server that hashes or assembles a large file. */

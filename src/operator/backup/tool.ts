@@ -1,7 +1,7 @@
 /** Runs rclone or restic, with this process's user and environment. */
 import { type ChildProcess, spawn } from 'node:child_process'
-import { birthOf, orElse, withDescendants } from '../../adapters/machine.ts'
 import { describeSpan } from '../../base/util/duration.ts'
+import { birthOf, orElse, withDescendants } from '../../base/util/process-table.ts'
 import { errorCodeOf } from '../../base/util/thrown.ts'
 import { ArchiveError } from './errors.ts'
 import { watchForStall } from './stall.ts'

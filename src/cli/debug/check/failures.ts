@@ -1,5 +1,5 @@
 /** What `hp-p2p check` says about ledgers in which the program has failed, besides the program's own last lines. */
-import type { AdaptedCommand } from '../../../adapters/options.ts'
+import type { AdaptedCommand } from '../../../adapters/index.ts'
 import type { CheckedLedger } from './report.ts'
 
 /** On a node, the adapter points to the log. A check keeps none, and prints those lines itself. */

@@ -4,8 +4,14 @@
  * Two worlds can exchange messages on the party line, the channel between a contract's instances on different nodes.
  */
 import { join } from 'node:path'
-import { adaptedOf, toArguments } from '../../../adapters/arguments.ts'
-import { ADAPTER_FILE, type AdaptedCommand, type AdapterOptions, MIRROR_FOLDER } from '../../../adapters/options.ts'
+import {
+  ADAPTER_FILE,
+  type AdaptedCommand,
+  type AdapterOptions,
+  adaptedOf,
+  MIRROR_FOLDER,
+  toArguments
+} from '../../../adapters/index.ts'
 import type { ConsensusConfig, PublicKey } from '../../../base/model/index.ts'
 import { WIRE } from '../../../base/model/wire.ts'
 import { removeTree } from '../../../base/util/remove-tree.ts'

@@ -7,7 +7,7 @@
 import { mkdir, readdir, rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { MIRROR_FOLDER } from '../../../adapters/options.ts'
+import { MIRROR_FOLDER } from '../../../adapters/index.ts'
 import { ifThere } from '../../../base/util/files.ts'
 import { removeTree } from '../../../base/util/remove-tree.ts'
 import type { Subject } from './lab.ts'

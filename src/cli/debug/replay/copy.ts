@@ -6,7 +6,7 @@
 import { realpathSync } from 'node:fs'
 import { readdir, realpath } from 'node:fs/promises'
 import { join } from 'node:path'
-import { MIRROR_FOLDER } from '../../../adapters/options.ts'
+import { MIRROR_FOLDER } from '../../../adapters/index.ts'
 import type { Hash } from '../../../base/model/index.ts'
 import { type DiskUse, requireSpare, temporaryUse } from '../../../base/system/disk-reserve.ts'
 import { isReachable, makeDirs } from '../../../base/util/files.ts'

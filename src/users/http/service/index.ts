@@ -7,14 +7,12 @@
  */
 
 import type { Logger } from 'pino'
-import type { Header } from '../../../adapters/http/message.ts'
 import type { Signer } from '../../../base/crypto/index.ts'
 import type { Hash } from '../../../base/model/index.ts'
 import { wireOf } from '../../../base/model/wire.ts'
-import { BoundedMap } from '../../../base/util/collections/index.ts'
 import type { AgreedChain, LedgerListener } from '../../../engine/api/engine.ts'
 import type { Programs } from '../../../governance/deploy/programs.ts'
-import { replicasDir, type SharedState } from '../../../storage/state/index.ts'
+import type { SharedState } from '../../../storage/state/index.ts'
 import { createEventsRoute } from '../../events/by-http.ts'
 import type { EventService } from '../../events/types.ts'
 import { IntegrationRequests, keysOf } from '../../integrations/batches.ts'
@@ -29,15 +27,10 @@ import { createApiRoutes } from '../api/routes.ts'
 import type { ApiNode } from '../api/types.ts'
 import { createPageFallbacks } from '../pages.ts'
 import type { HttpFallback, HttpRoute, HttpService } from '../types.ts'
-import { SpooledResponses } from './adapters/spooled-responses.ts'
-import { vouchFor } from './adapters/stand-ins.ts'
-import { createAdapterFallback } from './adapters/web-adapter.ts'
-import { WritingReads } from './adapters/writing-reads.ts'
+import { createAdapterService } from './adapters/index.ts'
 import { PageFiles } from './page-files.ts'
 import { ProgramInForce, type ProgramParts } from './program-in-force.ts'
 import { UNDATED_KEYS, UndatedKeys } from './undated-keys.ts'
-
-const STAND_INS_MAX = 4096
 
 export interface HttpParts extends ProgramParts {
   networkId: Hash
@@ -93,22 +86,17 @@ export function createHttpService(
   ]
   const page = new PageFiles()
   const { files, deepLinks } = createPageFallbacks((names) => program.use((bin) => page.find(bin, names)))
-  // An address always gets the same header, whose signature is too costly to make for each page.
-  const standIns = new BoundedMap<string, Header>(STAND_INS_MAX)
-  const nameCaller = (address: string) => {
-    const mayVouch = chain.agreed.unl.includes(parts.signer.publicKey)
-    return mayVouch ? [standIns.touch(address, () => vouchFor(parts.signer, address))] : []
-  }
-  const adapter = createAdapterFallback({
+  const adapter = createAdapterService({
     node,
     calls,
-    nameCaller,
+    signer: parts.signer,
+    isValidator: () => chain.agreed.unl.includes(parts.signer.publicKey),
     integrations: asIntegration,
     spool: parts.spool,
-    spooled: new SpooledResponses({ ...parts.spool, folder: replicasDir(parts.state) }),
+    state: parts.state,
     findOptions: () => program.findHttpOptions(),
     runsServer: () => engine.status.contract.serverMemory !== 'none',
-    writing: new WritingReads(parts.log)
+    log: parts.log
   })
   const fallbacks: HttpFallback[] = [files, adapter, deepLinks]
   return {

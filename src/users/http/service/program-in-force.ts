@@ -4,8 +4,8 @@
  * expects framed messages, and the options of its adapter.
  */
 
-import { adaptedOf } from '../../../adapters/arguments.ts'
-import type { AdapterOptions } from '../../../adapters/options.ts'
+import type { AdapterOptions } from '../../../adapters/index.ts'
+import { adaptedOf } from '../../../adapters/index.ts'
 import type { Hash } from '../../../base/model/index.ts'
 import { NodeError } from '../../../base/util/node-error.ts'
 import { contractPaths, type NodeConfig } from '../../../config/index.ts'
