@@ -18,6 +18,11 @@ export function fitReads({ concurrentreads, binary, binargs, binsettings }: RawC
   return isLarge && totalBytes < SMALL_MACHINE.bytes ? SMALL_MACHINE.reads : concurrentreads
 }
 
+/** The default of `pubmaxallbuffers`. A few dozen stalled downloads of computed files fill all of it. */
+export function fitBuffers({ pubmaxallbuffers }: RawConfig, totalBytes: number): number {
+  return Math.min(pubmaxallbuffers, Math.floor(totalBytes / 8))
+}
+
 export interface MemoryShare {
   /** The value of `contractmemory`, or its default for this machine. */
   memoryBytes: number

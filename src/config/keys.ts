@@ -347,7 +347,7 @@ const nodeKeys = {
     min: 1,
     max: 64 * 1024 * MIB,
     fallback: DEFAULT_USER_LIMITS.totalBufferedBytes,
-    doc: 'Bytes that the node buffers for all users, in both directions. Beyond that, it closes the connections that hold the most.'
+    doc: 'Bytes that the node buffers for all users, in both directions. Beyond that, it closes the connections that hold the most. The default is at most an eighth of the memory.'
   })
 }
 

@@ -17,7 +17,7 @@ import { isReachable, statOrNull } from '../base/util/files.ts'
 import { describeMissingPython, findInstalledCommand, pythonVersionIn } from '../base/util/interpreters.ts'
 import { errorCodeOf, messageOf } from '../base/util/thrown.ts'
 import { readTlsFile } from '../base/util/tls-files.ts'
-import { fitReads, shareMemory } from './contract-memory.ts'
+import { fitBuffers, fitReads, shareMemory } from './contract-memory.ts'
 import { crossCheck } from './cross-checks.ts'
 import { isDeployed } from './deployed.ts'
 import { ConfigProblems, type Report } from './errors.ts'
@@ -283,6 +283,7 @@ export async function loadConfig(dir: string, options: LoadOptions = {}): Promis
   const totalBytes = readMemoryBytes()
   const memory = shareMemory(raw, 'contractmemory' in given, totalBytes)
   const concurrentreads = 'concurrentreads' in given ? raw.concurrentreads : fitReads(raw, totalBytes)
+  const pubmaxallbuffers = 'pubmaxallbuffers' in given ? raw.pubmaxallbuffers : fitBuffers(raw, totalBytes)
   const name = 'name' in given ? raw.name : await readDefaultName(dir)
   const paths = contractPaths(dir)
   const problems = new ConfigProblems(overridden)
@@ -294,7 +295,8 @@ export async function loadConfig(dir: string, options: LoadOptions = {}): Promis
     ...findUnknown(variables)
   ]
   if (memory.warning !== null) warnings.push(memory.warning)
-  const config = normalise({ ...raw, name, contractmemory: memory.memoryBytes, concurrentreads }, paths.dir, warnings)
+  const fitted = { contractmemory: memory.memoryBytes, concurrentreads, pubmaxallbuffers }
+  const config = normalise({ ...raw, name, ...fitted }, paths.dir, warnings)
   // A small machine lacks memory, and not address space. Node.js would not even start within its share.
   if (memory.memoryBytes < raw.contractmemory) config.contract.limits.dataBytes = raw.contractmemory
   const { seckey: _, ...settings } = given

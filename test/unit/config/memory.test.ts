@@ -97,6 +97,17 @@ describe('the share of the contract', () => {
     }
   )
 
+  it.each([
+    [64, 512, {}],
+    [256, 4096, {}],
+    [256, 512, { pubmaxallbuffers: 256 * MIB }]
+  ])('lets slow users hold %i MiB of %i, with %j', async (held, mib, extra) => {
+    const node = join(dir, 'node')
+    await createContractDir(node, { extra })
+    vi.mocked(readMemoryBytes).mockReturnValueOnce(mib * MIB)
+    expect((await loadConfig(node, { checkFiles: false })).users.limits.totalBufferedBytes).toBe(held * MIB)
+  })
+
   it('leaves Node.js the data that it reserves, unless hp.cfg sets the limit', async () => {
     const dataBytesWith = async (name: string, extra: Record<string, unknown>) => {
       await createContractDir(join(dir, name), { extra })
