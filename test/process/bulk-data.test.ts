@@ -5,6 +5,7 @@ import { once } from 'node:events'
 import { copyFile, readdir, readFile, writeFile } from 'node:fs/promises'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { describe, expect, it } from 'vitest'
 import { onCleanup } from '../helpers/cleanup.ts'
 import { type CliResult, runCli } from '../helpers/cli.ts'
@@ -94,14 +95,18 @@ async function openCuttingProxy(): Promise<{ url: string; cuts: number }> {
   return proxy
 }
 
+const PYTHON_ENV = { ...process.env, PYTHONPATH: pathOf('../../dist/sdk'), PYTHONDONTWRITEBYTECODE: '1' }
+
 type Upload = (url: string, path: string, message: string) => Promise<CliResult>
 
 const byCommand: Upload = (url, path, message) => runCli(['client', url, '--upload', path, '--request', message])
 const byPython: Upload = (...args) =>
   new Promise((resolve) => {
-    const env = { ...process.env, PYTHONPATH: pathOf('../../dist/sdk'), PYTHONDONTWRITEBYTECODE: '1' }
-    execFile(findPython(), [pathOf('../fixtures/clients/uploader.py'), ...args], { env }, (error, stdout, stderr) =>
-      resolve({ code: Number(error?.code ?? 0), stdout, stderr })
+    execFile(
+      findPython(),
+      [pathOf('../fixtures/clients/uploader.py'), ...args],
+      { env: PYTHON_ENV },
+      (error, stdout, stderr) => resolve({ code: Number(error?.code ?? 0), stdout, stderr })
     )
   })
 
@@ -135,6 +140,17 @@ describe.for([
     expect(await upload(proxy.url, file, message)).toMatchObject({ code: 1, stderr: expect.stringContaining(words) })
     expect(proxy.cuts).toBe(0)
   })
+})
+
+it('downloads with Python after lost connections', NEEDS_PYTHON, async () => {
+  const { id } = JSON.parse((await byCommand(`http://127.0.0.1:${node.ports.pubport}`, file, 'attach 8')).stdout)
+  const proxy = await openCuttingProxy()
+  const script =
+    'import sys, hp_client; sys.stdout.buffer.write(hp_client.Client(sys.argv[1]).download(sys.argv[2]).bytes)'
+  const options = { env: PYTHON_ENV, encoding: 'buffer', maxBuffer: 2 * bytes.length } as const
+  const { stdout } = await promisify(execFile)(findPython(), ['-c', script, proxy.url, id], options)
+  expect(bytes.equals(stdout)).toBe(true)
+  expect(proxy.cuts).toBe(2)
 })
 
 it('uploads from a pipe, and downloads to one', async () => {

@@ -17,6 +17,7 @@ from .errors import ClientError, _MALFORMED, _NETWORK_ERRORS, _Retry, _Unsent
 from .files import File, _file_of, _is_file, _value_of
 from .key import Key
 from .node import _Node, _PROXY_REFUSALS, _Result, _is_transient, _pause_of
+from .pace import _CutShort
 from .replies import CutOff, _Info, _Reply, _cut_off_of, _or_raise, _parse_answers, _parse_condition
 from .search import _Search
 from .subscription import Subscription
@@ -233,7 +234,7 @@ class Client:
         end = time.monotonic() + self.timeout
         # The words of a node that lacks the state for this read.
         lack: str | None = None
-        is_cut_off = False
+        is_cut_off = was_cut_short = False
 
         def attempt(node: _Node, wait: float) -> tuple[_Node, Any, CutOff | None]:
             nonlocal lack, is_cut_off
@@ -268,8 +269,19 @@ class Client:
                 raise _Retry(ClientError("busy", reason), True, _pause_of(reply))
             raise ClientError("unsupported" if code == "read_off" else "read_failed", reason)
 
+        def insist(node: _Node, wait: float) -> tuple[_Node, Any, CutOff | None]:
+            """After a broken download, another try gets the file or the reason, also from a node that is restarting."""
+            nonlocal was_cut_short
+            try:
+                return attempt(node, wait)
+            except _NETWORK_ERRORS as cause:
+                was_cut_short = was_cut_short or isinstance(cause, _CutShort)
+                if not was_cut_short:
+                    raise
+                raise _Retry(ClientError("connect_failed", f"cannot reach {node.url}: {cause}")) from None
+
         try:
-            node, result, cut_off = self._try_nodes(attempt, lambda: False)
+            node, result, cut_off = self._try_nodes(insist, lambda: False)
         except ClientError as error:
             if lack is not None and (error.code == "timeout" or (is_cut_off and error.code == "connect_failed")):
                 raise self._explain(ClientError("busy", lack), "reads") from None

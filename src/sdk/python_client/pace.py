@@ -37,6 +37,10 @@ class _Timed(io.RawIOBase):
         super().close()
 
 
+class _CutShort(ConnectionError):
+    """A reply has begun, and has ended early. A node also ends a download that way if the file changes or is no longer allowed."""
+
+
 class _Transfer:
     """One request and its response. It raises `TimeoutError` when they stall or trickle."""
 
@@ -82,7 +86,7 @@ class _Transfer:
             if not response.isclosed():
                 self._earn(len(chunk))
         if response.length:
-            raise ConnectionError("its reply was cut off")
+            raise _CutShort("its reply was cut off")
         return bytes(body)
 
     def _earn(self, count: int) -> None:
