@@ -98,8 +98,10 @@ class DevRun {
         let isEmpty = true
         for await (const line of process.stdin.isTTY === true ? [] : this.#piped) {
           isEmpty = false
-          const next = user === undefined ? undefined : USER.exec(line[0])?.[1]
-          if (next === undefined) await conversation.say(...line)
+          const next = USER.exec(line[0])?.[1]
+          if (next !== undefined && user === undefined)
+            printNote('note: without --user, a line with /user goes to the contract')
+          if (next === undefined || user === undefined) await conversation.say(...line)
           else await changeUser(await resolveKeyPair(next.trim()))
         }
         for (const line of isEmpty ? cluster.network.sample : []) await conversation.say(line)
