@@ -37,11 +37,13 @@ function findUsersPython(folder: string): Interpreter | null {
   return path === null ? null : askInterpreter(path, folder)
 }
 
+const isTooOld = (python: Interpreter): boolean =>
+  minorVersionOf(python).localeCompare(LIBRARY_PYTHON, 'en', { numeric: true }) < 0
+
 /** Returns the version for a new project: that of the user's `python3`, unless the library needs a later one. */
 export function chooseNewVersion(): string {
   const own = findUsersPython('.')
-  const version = own === null ? LIBRARY_PYTHON : minorVersionOf(own)
-  return version.localeCompare(LIBRARY_PYTHON, 'en', { numeric: true }) < 0 ? LIBRARY_PYTHON : version
+  return own === null || isTooOld(own) ? LIBRARY_PYTHON : minorVersionOf(own)
 }
 
 /** The file may also name a virtual environment, whose version only its manager knows. */
@@ -98,6 +100,9 @@ export function describeChosenPython(program: ProgramCommand, folder: string, is
   const runs = `the program runs on ${describePython(path)}`
   const [chosen, own] = [askInstalledPython(path), findUsersPython(folder)]
   if (chosen === null || own === null || minorVersionOf(chosen) === minorVersionOf(own)) return [runs]
-  const remedy = `for that one, have "binary": "python3" in contract.json, and ${minorVersionOf(own)} in ${VERSION_FILE}`
+  const remedy =
+    isTooOld(own) && adaptedOf(program) === null
+      ? `run your tests with python${minorVersionOf(chosen)}`
+      : `for that one, have "binary": "python3" in contract.json, and ${minorVersionOf(own)} in ${VERSION_FILE}`
   return [`${runs}, but your python3 is ${own.version}: ${remedy}`]
 }

@@ -47,6 +47,12 @@ async function prepare(json: object, files: Tree = {}, replaces?: ProgramCommand
   return { manifest, notes, python: adaptedOf(manifest)?.words[0] ?? manifest.binary }
 }
 
+it('advises no Python on which the library would not run', async () => {
+  await makeHome('bin', { 'bin/python3': reporting('3.11.2'), 'bin/python3.97': reporting('3.97.2') })
+  const { notes } = await prepare({ ...ADAPTED, adapter: 'none' }, { '.python-version': '3.97\n' })
+  expect(notes).toEqual([expect.stringMatching(/your python3 is 3\.11\.2: run your tests with python3\.97$/)])
+})
+
 describe.each(['none', 'stdio'])("a project's python3, with the adapter %s,", (adapter) => {
   const json = { ...ADAPTED, adapter }
   const install = () => makeHome('bin', { 'bin/python3': reporting('3.98.1'), 'bin/python3.97': reporting('3.97.2') })
