@@ -49,7 +49,7 @@ async function add(word: number, expected: string): Promise<number> {
   return Math.max(...ledgers.filter(({ inputs }) => inputs > 0).map(({ seq }) => seq))
 }
 
-await add(1, '1001')
+const firstAdded = await add(1, '1001')
 const { seq: backedUp } = await callJson<{ seq: number }>(['backup', dir, at('start.hpb'), '--no-keys'])
 await add(2, '1003')
 await succeed('deploy', dir, makeProject(10), '--wait')
@@ -89,15 +89,21 @@ async function report(files: string[], ...words: string[]): Promise<ReplayReport
 const refusal = (words: RegExp) => ({ code: 1, stdout: '', stderr: expect.stringMatching(words) })
 
 /** Writes honest.hpl again with a valid digest, and with other text in the files that it holds. */
-async function forge(name: string, from: string, to: string): Promise<string[]> {
+async function forge(name: string, from: string | RegExp, to: string): Promise<string[]> {
   await using source = await ArchiveReader.open(at('honest.hpl'), 'ledgers')
   await writeArchive(
     at(name),
     'ledgers',
     async (archive) => {
-      for await (const { type, payload } of source.frames(exportFrameBytes)) {
+      const frames = await Array.fromAsync(source.frames(exportFrameBytes), ({ type, payload }) => {
         const forged = Buffer.from(payload.toString('latin1').replace(from, to), 'latin1')
-        await archive.write(type, type === BACKUP_FRAMES.piece ? forged : payload)
+        return { type, payload: type === BACKUP_FRAMES.piece ? forged : Buffer.from(payload) }
+      })
+      for (const [index, { type, payload }] of frames.entries()) {
+        // Each file here has a single piece, whose length its entry must name.
+        const next = frames[index + 1]
+        const entry = next?.type === BACKUP_FRAMES.piece && { ...JSON.parse(`${payload}`), bytes: next.payload.length }
+        await archive.write(type, entry ? Buffer.from(JSON.stringify(entry)) : payload)
       }
     },
     { version: VERSIONS.programs }
@@ -120,7 +126,9 @@ describe('an audit', { timeout: 120_000, ...skipFor(await findSandboxLack()) }, 
 
   it('confirms the last ledger that an export names, and ends with the verdict', async () => {
     const { code, stdout } = await audit(['honest.hpl'])
-    expect(stdout.trimEnd().split('\n').at(-1)).toMatch(`The audit has passed for ledgers 1 to ${lastHonest}, from 20`)
+    const verdict = stdout.trimEnd().split('\n').at(-1)
+    expect(verdict).toMatch(`The audit has passed for ledgers 1 to ${lastHonest}, from 20`)
+    expect(verdict).toMatch(/provided that the original program is [0-9a-f]{64}/)
     expect(code).toBe(0)
   })
 
@@ -148,6 +156,37 @@ describe('an audit', { timeout: 120_000, ...skipFor(await findSandboxLack()) }, 
     )
     expect(await audit(await forge('state.hpl', '1000\n', '9000\n'))).toMatchObject(refusal(/the state in .* is not/))
     expect(await report(await forge('original.hpl', '+ 1 * word', '+ 2 * word'))).toMatchObject({ ok: false })
+  })
+
+  it("shows the operator's program none of the auditor's own scripts", async () => {
+    // bash expands BASH_ENV, and so prints the script that it is about to run.
+    const binargs = [`BASH_ENV=$(cat ${at('private.sh')} >&2)`, at('private.sh')]
+    writeFileSync(at('private.sh'), '#!/bin/bash\n# TOKEN=of-the-auditor\n', { mode: 0o700 })
+    const files = await forge('nosy.hpl', /^\{"binary".*/, JSON.stringify({ binary: '/usr/bin/env', binargs }))
+    const result = await audit(files, '--seq', `${firstAdded}`)
+    expect(result.stdout).not.toContain('of-the-auditor')
+    expect(result).toMatchObject(refusal(/private\.sh, which is not on your PATH/))
+  })
+
+  it("keeps a program's control characters from the terminal", async () => {
+    const noise = "printf '\\033[2J\\302\\233' | tee /dev/fd/6 \"state/$(printf '\\302\\233')\" >&2; echo $sum >&6"
+    const files = await forge('noisy.hpl', 'echo $sum >&6', noise.replaceAll('$', '$$$$'))
+    for (const words of [[], ['--json']]) {
+      const { code, stdout, stderr } = await audit(files, '--seq', `${firstAdded}`, ...words)
+      expect([code, stdout]).toEqual([1, expect.stringContaining('[2J')])
+      expect(stdout + stderr).not.toMatch(/(?!\n)\p{Cc}/u)
+    }
+  })
+
+  it('refuses a file that is cut short, or whose only ledger has no result', async () => {
+    const whole = readFileSync(at('honest.hpl'))
+    for (const lost of [1, 2000]) {
+      writeFileSync(at('cut.hpl'), whole.subarray(0, -lost))
+      expect(await audit(['cut.hpl'])).toMatchObject(refusal(/cut\.hpl/))
+    }
+    const { seq } = await callJson<{ seq: number }>(['ledger', 'show', 'latest', dir])
+    await succeed('ledger', 'export', dir, at('empty.hpl'), '--from', `${seq}`)
+    expect(await audit(['empty.hpl'])).toMatchObject(refusal(/no file has the result/))
   })
 
   it('refuses a gap, a period beyond the files, and ledgers that the id does not prove', async () => {

@@ -108,10 +108,8 @@ async function audit(files: string[], network: string, options: ReplayCommandOpt
     const workDir = join(folder, 'copy')
     await makeDirs(workDir)
     const openSource = () => openLedgers(config.dir, task.signal)
-    return {
-      ...period,
-      ...(await replayLedgers({ ...task, config, openSource, workDir, from: period.from, to: period.to }))
-    }
+    const range = { from: period.from, to: period.to }
+    return { ...period, ...(await replayLedgers({ ...task, ...range, config, openSource, workDir, isAudit: true })) }
   }
   const report = await runLongTask({ ...options, isLogged: true }, async (task) =>
     keep === undefined ? inWorkFolder('replay', (folder) => run(folder, task)) : run(await makeKeptFolder(keep), task)
@@ -122,7 +120,10 @@ async function audit(files: string[], network: string, options: ReplayCommandOpt
     printPrograms(report.programs)
     printRecoveries(report.recoveries)
     printReport(report, VERDICTS)
-    if (report.ok) printLine(`The audit has passed for ${period}.`)
+    // Validators who have altered a result can also hand over an original program that gives it.
+    const original = report.programs.find(({ isOriginal }) => isOriginal)
+    const condition = original === undefined ? '' : `, provided that the original program is ${original.hash}`
+    if (report.ok) printLine(`The audit has passed for ${period}${condition}.`)
   }
   if (!report.ok) throw new CliError(`the audit has failed for ${period}: not every agreed result is confirmed`)
 }

@@ -8,11 +8,15 @@ import { existsSync } from 'node:fs'
 import { realpath } from 'node:fs/promises'
 import { basename, isAbsolute, join } from 'node:path'
 import { adaptedOf } from '../../adapters/index.ts'
+import { findInstalledCommand } from '../../base/util/interpreters.ts'
+import { isWithin } from '../../base/util/is-within.ts'
 import { messageOf, orElse } from '../../base/util/thrown.ts'
 import { findAskedPython, findNodePython } from '../../contract/adapted-python.ts'
 import { resolveBinary } from '../../contract/binary.ts'
 import { CONTRACT_PATH } from '../../contract/process/command.ts'
+import { realPathOrNull } from '../../contract/sandbox/host-files.ts'
 import { findMissingProgram, findPrograms } from '../../contract/sandbox/programs.ts'
+import { isInSystem } from '../../contract/sandbox/system-paths.ts'
 
 /** Lists the executables that start a command in the node directory `dir`. */
 function findExecutables([binary = '', ...args]: readonly string[], dir: string): string[] {
@@ -36,6 +40,20 @@ function listCommands({ binary, args }: Command): (readonly string[])[] {
 /** Lists the executables that start a program in the node directory `dir`, also behind an adapter. */
 export function listExecutables(program: Command, dir: string): string[] {
   return listCommands(program).flatMap((command) => findExecutables(command, dir))
+}
+
+/**
+ * The sandbox shows a program each executable that it names, and the libraries beside that. Returns one that is neither
+ * the program's own nor installed, such as a user's script with a password in it.
+ */
+export function findPrivateExecutable(program: Command, dir: string): string | undefined {
+  const realDir = realPathOrNull(dir) ?? dir
+  return listExecutables(program, dir).find((path) => {
+    const real = realPathOrNull(path)
+    if (real === null || isWithin(real, realDir) || isInSystem(real) || real === process.execPath) return false
+    const installed = findInstalledCommand(basename(path))
+    return installed === null || realPathOrNull(installed) !== real
+  })
 }
 
 /**

@@ -18,8 +18,10 @@ import { listOwnFiles } from '../../../contract/run/own-files.ts'
 import type { Intercept } from '../../../contract/start/types.ts'
 import { type FoundProgram, findProgram } from '../../../governance/deploy/store.ts'
 import { findDeployedBinary } from '../../../governance/programs/command.ts'
+import { findPrivateExecutable } from '../../../governance/programs/other-nodejs.ts'
 import { importState } from '../../../operator/state-export.ts'
 import { copyTree, StateError, type StateStore, stepBack } from '../../../storage/state/index.ts'
+import { AuditError } from '../errors.ts'
 import { openScratchState, ScratchNode } from '../scratch-node.ts'
 
 export const copyUse = ({ dir }: NodeConfig): DiskUse => temporaryUse('a copy of the state and the program', dir)
@@ -29,6 +31,7 @@ export class DirectoryCopy {
   readonly config: NodeConfig
   readonly dir: string
   readonly signal: AbortSignal
+  readonly isAudit: boolean
   /** The root of the state that the next execution builds on; null while there is no state. */
   root: Hash | null = null
   #copiedBytes = 0
@@ -36,10 +39,11 @@ export class DirectoryCopy {
   #scanned: StateStore | undefined
   #open: { node: ScratchNode; program: Hash | undefined | null; intercept: Intercept | undefined } | null = null
 
-  constructor(config: NodeConfig, dir: string, signal: AbortSignal) {
+  constructor(config: NodeConfig, dir: string, signal: AbortSignal, isAudit = false) {
     this.config = config
     this.dir = dir
     this.signal = signal
+    this.isAudit = isAudit
   }
 
   /** Copies the files beside the state as they are today. Scripts and libraries may be among them. */
@@ -131,6 +135,11 @@ export class DirectoryCopy {
     }
     const args = found.args.map((word) => word.replaceAll(`${config.dir}/`, `${dir}/`))
     const contract = { ...config.contract, binary: await this.#findBinary(found), settings: found.settings ?? [], args }
+    const named = this.isAudit ? findPrivateExecutable(contract, dir) : undefined
+    if (named !== undefined)
+      throw new AuditError(
+        `the program asks for ${named}, which is not on your PATH: add it if the program may read it`
+      )
     return { ...config, contractId, contract }
   }
 

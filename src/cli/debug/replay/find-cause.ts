@@ -34,7 +34,7 @@ export async function findCause(
   // This brings the snapshot's files up to date.
   await state.holdStill(async () => {})
   const site: Site = async (dir, node) => {
-    const world = new DirectoryCopy(copy.config, dir, copy.signal)
+    const world = new DirectoryCopy(copy.config, dir, copy.signal, copy.isAudit)
     await world.copyPrivateFiles()
     const isCopied = await world.restore(state.snapshotDir, ledger.header.result.stateRoot).finally(() => world.close())
     if (!isCopied) throw new AuditError(`the state of ledger ${ledger.header.seq} could not be copied`)

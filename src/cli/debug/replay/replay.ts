@@ -81,6 +81,8 @@ export interface ReplayOptions {
   state?: string | undefined
   /** Starts the ledgers from `from` on in place of the contract. */
   debug?: Intercept | undefined
+  /** The programs come from somebody else's files. */
+  isAudit?: boolean
   onProgress: (seq: number) => void
   signal: AbortSignal
 }
@@ -119,7 +121,7 @@ export async function replayLedgers(options: ReplayOptions): Promise<ReplayRepor
 async function replayFrom(source: LedgerSource, options: ReplayOptions): Promise<ReplayReport> {
   const { config, workDir, signal, to = source.tip - 1 } = options
   checkRange(source, options.from ?? to, to)
-  const copy = new DirectoryCopy(config, workDir, signal)
+  const copy = new DirectoryCopy(config, workDir, signal, options.isAudit)
   try {
     await copy.copyPrivateFiles()
     const states = await KeptStates.find(source, copy)
