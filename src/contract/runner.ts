@@ -153,7 +153,7 @@ export class ContractRunner {
     return this.#tools.lostWrites.found
   }
 
-  /** Says when and why the adapted server has last lost its memory. Null if it has not since its deploy. */
+  /** Says when and why the adapted server was last restarted after it had served requests, or is null. */
   get lostMemory(): string | null {
     return this.#tools.lostMemory.found
   }
@@ -253,8 +253,7 @@ export class ContractRunner {
         this.#logFailure(execution, outcome)
       this.#logFaults(execution, outcome)
       if (this.#options.readOnly === undefined)
-        for (const note of [this.#tools.lateWriteWarning, this.#tools.lostWrites, this.#tools.lostMemory])
-          note.follow(execution)
+        for (const note of [this.#tools.lateWriteWarning, this.#tools.lostWrites]) note.follow(execution)
       return outcome
     } catch (error) {
       // A start that `stop` interrupted also counts as stopped.

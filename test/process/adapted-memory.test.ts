@@ -2,8 +2,10 @@
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
+import { pino } from 'pino'
 import { describe, expect, it } from 'vitest'
 import { loadConfig } from '../../src/config/index.ts'
+import { createRunner } from '../../src/engine/run/runner.ts'
 import { brief, openAdapted } from '../helpers/adapted.ts'
 import { skipFor } from '../helpers/needs.ts'
 import { findTracingLack } from '../helpers/tracing-lack.ts'
@@ -41,6 +43,20 @@ describe('a server with no options', skipFor(findTracingLack()), () => {
     expect(node.runner.lostMemory).toBeNull()
     await send([], { minutes: 24 * 60 })
     expect(node.runner.lostMemory).toContain('midnight')
+  })
+
+  it('reports each restart after a request, also with its node, although all looked saved', async () => {
+    const { ask, send, node, dir } = await open('', "(fs.appendFileSync('requests.txt', url), ++count)")
+    const findAfterKill = async () => createRunner(await loadConfig(dir), pino({ level: 'silent' })).lostMemory
+    await send([], { renews: true })
+    expect([node.runner.lostMemory, await findAfterKill()]).toEqual([null, null])
+    for (const seq of [3, 5]) {
+      await ask('POST /login')
+      expect(await findAfterKill()).toContain('restarted with this node')
+      await send([], { renews: true })
+      const note = expect.stringContaining(`in ledger ${seq}, because a node has stopped`)
+      expect([node.runner.lostMemory, await findAfterKill()]).toEqual([note, note])
+    }
   })
 
   it('keeps a login although it writes a file as it ends, and answers the pages of that user', async () => {

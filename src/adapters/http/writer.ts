@@ -244,7 +244,10 @@ export class LedgerServer {
   async #try(request: HttpRequest, user: string, budget: LedgerBudget): Promise<Buffer | Failure> {
     if (this.#startFailure !== null) return { kind: 'start', status: 503, text: this.#startFailure }
     const { timeout } = this.options
-    if (this.#server?.hasEnded) await this.#shutDown()
+    if (this.#server?.hasEnded) {
+      if (this.#hasStayed) warnOperator('the server is started again and loses its memory, because it has exited.')
+      await this.#shutDown()
+    }
     const isKept = this.#server !== null
     const server = this.#server ?? (await asStart(() => this.#start()))
     if (typeof server === 'string') return await this.#fail({ kind: 'start', status: 503, text: server }, this.#beganNs)

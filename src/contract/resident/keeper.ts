@@ -66,8 +66,7 @@ export class ProcessKeeper {
         this.noteMemory(process)
       }
     }
-    if (cause !== null && (this.#memory === 'logins' || this.#memory === 'unsaved'))
-      context.tools.lostMemory.note(cause, context.execution.seq, context.spec.programHash)
+    if (cause !== null) context.tools.lostMemory.note(cause, context.execution.seq)
     this.#memory = 'none'
     await this.stop()
     return await this.#start(context)
@@ -129,13 +128,12 @@ function periodFor({ execution, options }: RunContext): number {
   return periodOf(execution.timeMs, lifetimeOf(execution.config, adapterOf(execution.program ?? options)))
 }
 
-/** Returns null for a deploy, whose operator expects it. */
-function describeRestart(kept: Kept | null, context: RunContext): string | null {
+function describeRestart(kept: Kept | null, context: RunContext): string {
   const { execution, spec } = context
   if (execution.undone?.length) return 'a request had to be undone: `hp-p2p logs` has its error'
-  if (kept !== null && kept.spec.programHash !== spec.programHash) return null
+  if (kept !== null && kept.spec.programHash !== spec.programHash) return 'its program has changed'
   if (kept === null || !execution.continues) return 'an execution has failed, or its result was not agreed'
-  if (execution.renews) return 'a node has stopped, started, made a backup or got another result'
+  if (execution.renews) return 'a node has stopped, started, made a backup, approved a deploy or got another result'
   if (kept.period !== periodFor(context)) return 'all nodes restart it at midnight UTC'
   return 'it was near its limit for memory or /tmp, or its limits have changed'
 }
@@ -171,5 +169,6 @@ export function passWarnings(
   { tools, execution }: RunContext
 ): void {
   tools.adapterWarnings.pass(logs[1].tail, logs[0].tail, execution.seq)
-  for (const note of [tools.lateWriteWarning, tools.lostMemory]) note.take(logs[1].tail, execution.seq, programHash)
+  tools.lateWriteWarning.take(logs[1].tail, execution.seq, programHash)
+  tools.lostMemory.take(logs[1].tail, execution.seq)
 }

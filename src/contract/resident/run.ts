@@ -57,6 +57,7 @@ export class ResidentInterface {
       supervisor.settleLogs(process.logs, exit)
       if (process.isAdapter) passAdapterLog(process, context)
       if (process.isAdapter) this.#keeper.noteMemory(process)
+      if (this.serverMemory !== 'none') context.tools.lostMemory.noteServing()
       this.#keeper.noteDiskRequest(process, spec)
       if (!last.isDone || supervisor.failure !== null || !shouldKeep(context)) await this.stop()
     }

@@ -1,5 +1,5 @@
 /**
- * Remembers that an adapted server has saved later than its settings allow, or has lost its memory, for `status` and `doctor`. Only a deploy can
+ * Remembers that an adapted server has saved later than its settings allow, for `status` and `doctor`. Only a deploy can
  * correct the settings, and a restart is when such a save gets lost. So the note is a file, which lasts until a deploy.
  *
  * A late write in a ledger is at risk, and one after a read is lost. Their remedies differ, so each kind has its own note.
@@ -23,12 +23,6 @@ const KINDS = {
     words: /\[adapter\] Warning: The server has written to (.{1,400}?) between reads, which is thrown away\./,
     describe: (name: string, seq: number) =>
       `a write was thrown away: at ledger ${seq}, the server wrote to ${name} after it had answered a read`
-  },
-  'lost-memory': {
-    words:
-      /\[adapter\] Warning: the server is stopped at the end of a ledger and loses its memory, because (.{1,400})\.$/m,
-    describe: (cause: string, seq: number) =>
-      `the server has lost what it kept only in memory, such as logins: it was ended in ledger ${seq}, because ${cause}`
   }
 }
 
@@ -37,9 +31,6 @@ export const LOST_WRITE_REMEDY =
 
 export const LATE_WRITE_REMEDY =
   'if that file holds data, deploy without `"shutdown": false` and `linger` in "adapteroptions" of contract.json, or with `"shutdown": true` if it has neither. Otherwise name the file in `local` there'
-
-export const LOST_MEMORY_REMEDY =
-  'let the server keep its sessions and its data in files or a database, and save before it responds. If it is stopped for a save and has none to make, deploy with `"shutdown": false` in "adapteroptions" of contract.json'
 
 export class LateWriteWarning {
   private readonly log: Logger
@@ -68,13 +59,7 @@ export class LateWriteWarning {
   /** @param printed the end of the standard error of this program's adapter */
   take(printed: string, seq: number, program = ''): void {
     const words = KINDS[this.kind].words.exec(printed)?.[1]
-    if (words !== undefined) this.note(words, seq, program)
-  }
-
-  /** A late write keeps its first note, and lost memory that of the last cause. */
-  note(words: string, seq: number, program = ''): void {
-    const isKnown = this.kind !== 'lost-memory' || this.#note?.text.endsWith(words)
-    if (this.#note?.program === program && isKnown) return
+    if (words === undefined || this.#note?.program === program) return
     const text = KINDS[this.kind].describe(words.replace(/\p{Cc}/gu, ' '), seq)
     this.#note = { program, text }
     this.#useFile(() => writeFileSync(this.#path, `${program}\n${text}\n`, { flush: true }))

@@ -19,6 +19,7 @@ import { chooseTempDir, TempFiles } from '../temp-files.ts'
 import type { RunnerOptions } from '../types.ts'
 import { AdapterWarnings } from './adapter-warnings.ts'
 import { LateWriteWarning } from './late-write-warning.ts'
+import { ServerRestarts } from './server-restarts.ts'
 
 export type RunTools = ReturnType<typeof createRunTools>
 
@@ -51,7 +52,7 @@ export function createRunTools(options: RunnerOptions) {
     adapterWarnings: new AdapterWarnings(log),
     lateWriteWarning: new LateWriteWarning(dir, log),
     lostWrites: new LateWriteWarning(dir, log, 'lost-write'),
-    lostMemory: new LateWriteWarning(dir, log, 'lost-memory')
+    lostMemory: new ServerRestarts(dir, log)
   }
   return { ...shared, sandbox, starter, outputs: new OutputFiles(files, libc), stdout, stderr, times, ...ofAdapters }
 }

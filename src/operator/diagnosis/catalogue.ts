@@ -166,7 +166,7 @@ const PROGRAM = {
     { onDemand: true }),
   'late-save': warning('late saves', 'an adapted server writes after it has responded',
     'see "Late writes" in docs/adapters.md'),
-  'lost-memory': warning('server memory', 'an adapted server was ended, and has lost what it kept only in memory',
+  'lost-memory': note('server memory', 'an adapted server was restarted, so whatever it kept only in memory is gone',
     'let it keep its sessions and data in the state'),
   'lost-write': warning('lost writes', 'an adapted server has saved after a read, and that write was thrown away',
     'add the path of the GET to `writes` in contract.json'),

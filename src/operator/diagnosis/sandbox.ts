@@ -1,7 +1,8 @@
 /** The checks on the contract's isolation: the bubblewrap sandbox and the limit on processes. */
 
 import type { ProcessBound, SandboxFact } from '../../contract/index.ts'
-import { LATE_WRITE_REMEDY, LOST_MEMORY_REMEDY, LOST_WRITE_REMEDY } from '../../contract/run/late-write-warning.ts'
+import { LATE_WRITE_REMEDY, LOST_WRITE_REMEDY } from '../../contract/run/late-write-warning.ts'
+import { LOST_MEMORY_REMEDY } from '../../contract/run/server-restarts.ts'
 import { RUN_UNCONFINED } from '../../contract/sandbox/types.ts'
 import type { ContractStatus, EngineStatus } from '../../engine/api/status.ts'
 import type { DoctorCheck, Duty } from '../admin-api/index.ts'
