@@ -131,6 +131,8 @@ export class CoordinatedRestart {
   #arrivedMs: number | null = null
   /** The last ledger for which all nodes have restarted the server. */
   lastSeq = 0
+  /** True from this node's start or copy of the state until all nodes restart. Its server lacks the others' memory. */
+  hasOwnServer = false
 
   constructor(options: CoordinatedRestartOptions) {
     this.#options = options
@@ -141,6 +143,7 @@ export class CoordinatedRestart {
   async isDue(ledger: Ledger): Promise<boolean> {
     if (!(await this.#requests.isDue(ledger))) return false
     this.lastSeq = ledger.header.seq
+    this.hasOwnServer = false
     this.#options.log.info(
       `all nodes restart the server for ledger ${ledger.header.seq}, at the request of one of them`
     )
@@ -150,6 +153,12 @@ export class CoordinatedRestart {
   /** Call this when the node starts with ledgers of its own. The other nodes' servers may be running then. */
   noteArrival(nowMs: number): void {
     this.#arrivedMs = nowMs
+    this.hasOwnServer = true
+  }
+
+  /** True if a restart is expected to end a difference of the next run. Once this node's requests are used up, it has not. */
+  get explainsDifference(): boolean {
+    return this.hasOwnServer && this.#asks.left > 0
   }
 
   /**
@@ -161,8 +170,9 @@ export class CoordinatedRestart {
   async askOnArrival({ seq, timeMs }: LedgerHeader, isAlone = false): Promise<void> {
     if (this.#arrivedMs === null || timeMs < this.#arrivedMs || seq !== this.#options.ledgers.tip().seq) return
     this.#arrivedMs = null
-    if (!isAlone) await this.ask(seq)
-    else if (this.#options.runner.needsCoordinatedRestart) await this.offer('single')
+    if (isAlone && this.#options.runner.needsCoordinatedRestart) await this.offer('single')
+    // All nodes may have restarted while this one caught up.
+    else if (this.hasOwnServer) await this.ask(seq)
   }
 
   /**

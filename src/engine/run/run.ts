@@ -31,6 +31,8 @@ export interface Run {
   isSkipped: boolean
   /** Its time may include the start of an adapted server. */
   startsServer?: true
+  /** Its adapted server has started on this node alone, so the result is expected to differ. */
+  hasOwnServer?: true
   /** It ran before the node started, and so does not show that the contract works with today's settings. */
   isResumed?: true
   /** The run was read back after a restart, when the next ledger had discarded its outputs. */

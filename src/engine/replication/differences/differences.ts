@@ -3,9 +3,9 @@
  * validators for their results, compares them with its own, and logs which file or output differs. It also keeps its
  * own recent results, so that peers can make the same comparison.
  *
- * A node that was late for the party line is expected to be outvoted, and does not report that. Nor is it a bug if a
- * call has timed out on either side of the comparison. Every other report lasts, because later results that agree do
- * not disprove an intermittent bug.
+ * A node that was late for the party line, or has started an adapted server alone, is expected to be outvoted, and does
+ * not report that. Nor is it a bug if a call has timed out on either side of the comparison. Every other report lasts,
+ * because later results that agree do not disprove an intermittent bug.
  *
  * The comparison only feeds the log and the status report, and never affects consensus or the state. See "Comparing
  * results" in protocols/sync.md.
@@ -120,7 +120,8 @@ export class Differences {
     if (run.isSkipped) return
     const { state, log } = this.#options
     const { seq } = run.ledger.header
-    this.#judged = { seq, agreement: agreementOf(run, agreed) }
+    const agreement = agreementOf(run, agreed)
+    this.#judged = run.hasOwnServer && agreement === 'outvoted' ? null : { seq, agreement }
     if (run.lacksOutputs || run.party?.isAbandoned) return
     const isAgreed = isSame(run.result, agreed)
     const before = state.committedTree
@@ -139,7 +140,8 @@ export class Differences {
       log.debug({ err: error }, `the result of ledger ${seq} could not be compared`)
     if (!isAgreed) await result.save(state.stateDir).catch(logFailure)
     this.#keep(seq, result, !isAgreed)
-    if (isAgreed || run.party?.hasTimedOut || (run.party?.isLate && agreementOf(run, agreed) === 'outvoted')) return
+    const isExpected = (run.party?.isLate || run.hasOwnServer) && agreement === 'outvoted'
+    if (isAgreed || run.party?.hasTimedOut || isExpected) return
     if (this.#isReporting || !this.#reports.take()) return
     this.#isReporting = true
     void this.#report(seq, result, agreed, isConfirmed(run.result, agreed), run.party !== undefined)

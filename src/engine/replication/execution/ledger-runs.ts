@@ -99,11 +99,12 @@ export class LedgerRuns {
     if (run.party?.isAbandoned) await ledgers.executions.withdraw(ledger)
     else await ledgers.executions.finish(ledger, run.result, run.outputs)
     this.unfinished = null
-    await this.#coordinatedRestart.askOnArrival(
-      ledger.header,
-      agreed.unl.length === 1 && this.#options.driver.isValidator
-    )
+    await this.#coordinatedRestart.askOnArrival(ledger.header, this.#isAlone(agreed))
     return run
+  }
+
+  #isAlone({ unl }: ConsensusConfig): boolean {
+    return unl.length === 1 && this.#options.driver.isValidator
   }
 
   async #preserve(run: Run): Promise<Run> {
@@ -122,6 +123,8 @@ export class LedgerRuns {
     const { config, runner, stateRepair, lifecycle, log } = this.#options
     const { seq } = ledger.header
     const startMs = performance.now()
+    // A restart begins with the old server's last save, which this node's server may lack.
+    const mayDiffer = this.#coordinatedRestart.explainsDifference && !this.#isAlone(agreed)
     const renewal = runner.needsCoordinatedRestart && (await this.#coordinatedRestart.isDue(ledger)) && { renews: true }
     this.#signal.throwIfAborted()
     runner.setLimits(contractLimits(config, agreed))
@@ -143,6 +146,7 @@ export class LedgerRuns {
       return { ...failedRun(ledger, 'failed on most nodes'), party: outcome.party }
     }
     const run = withReport(await this.#conclude(ledger, agreed, outcome, isAgreed), outcome)
+    if (runner.needsCoordinatedRestart && mayDiffer && run.reason === null) run.hasOwnServer = true
     if (!runner.needsCoordinatedRestart || !hasWork(ledger.header) || (this.runsServer && !renewal)) return run
     // The batch that asks for a coordinated restart may be its ledger's only input, and it starts no server.
     this.runsServer = !renewal

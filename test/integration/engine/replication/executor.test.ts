@@ -23,7 +23,7 @@ import type { ExecutorOptions } from '../../../../src/engine/replication/executi
 import { FastForward, type FastForwardOptions } from '../../../../src/engine/replication/execution/fast-forward.ts'
 import { findUncommittedRun } from '../../../../src/engine/replication/execution/resume.ts'
 import { StateRepair, type StateRepairOptions } from '../../../../src/engine/replication/execution/state-repair.ts'
-import { CoordinatedRestart } from '../../../../src/engine/run/coordinated-restart.ts'
+import { CoordinatedRestart, StartRequests } from '../../../../src/engine/run/coordinated-restart.ts'
 import { LedgerStoreError } from '../../../../src/storage/ledger/index.ts'
 import { StateError } from '../../../../src/storage/state/index.ts'
 
@@ -837,6 +837,44 @@ describe('slow executions', () => {
       expect(rig.copied).toHaveLength(index + 1)
     }
     await rig.lifecycle.stop()
+  })
+})
+
+describe('a node that returns with a new adapted server', () => {
+  /** Returns a function that has the last ledger outvoted, and the ledgers for which that was reported. */
+  async function openReturned() {
+    const rig = new Rig({ genesisConfig: { interface: 'hotpocket' } })
+    const reported: number[] = []
+    const ask = vi.spyOn(CoordinatedRestart.prototype, 'offer').mockResolvedValue(() => ({ status: 'taken' }))
+    onTestFinished(() => rig.lifecycle.stop().finally(() => vi.restoreAllMocks()))
+    Object.assign(rig.options.runner, { needsCoordinatedRestart: true })
+    rig.executor.observer = { executed: () => {}, differed: (seq: number) => reported.push(seq) } as never
+    await rig.waitUntilIdle()
+    async function outvote(): Promise<void> {
+      const seq = rig.ledgers.size + 1
+      rig.close(seq, { agreed: { stateRoot: rootAfter(1000 + seq) } })
+      await rig.waitUntilIdle()
+    }
+    return { rig, reported, ask, outvote }
+  }
+
+  it('copies the agreed result without a second run or a report, until all nodes have restarted', async () => {
+    const { rig, reported, ask, outvote } = await openReturned()
+    await outvote()
+    expect([rig.executed, rig.copied, reported]).toEqual([[1, 2], [rootAfter(1002)], []])
+    expect(ask).toHaveBeenCalledOnce()
+
+    vi.spyOn(StartRequests.prototype, 'isDue').mockResolvedValueOnce(true)
+    rig.closeTo(4)
+    await rig.waitUntilIdle()
+    await outvote()
+    expect(reported).toEqual([4])
+  })
+
+  it('reports a difference that its requests for a restart do not end', async () => {
+    const { reported, outvote } = await openReturned()
+    for (let count = 0; count < 7; count++) await outvote()
+    expect(reported).toEqual([7])
   })
 })
 

@@ -60,6 +60,14 @@ it('asks once after its own restart, when it has caught up', async () => {
   expect(offered).toEqual([makeBatch(SALTED, 61_000)])
 })
 
+it('does not ask after its own restart if all nodes have restarted while it caught up', async () => {
+  const { start, offered, isDue } = open(SALTED)
+  start.noteArrival(1000)
+  expect(await isDue(makeBatch(SALTED, 61_000))).toBe(true)
+  await start.askOnArrival({ seq: 5, timeMs: 1000 } as Ledger['header'])
+  expect(offered).toEqual([])
+})
+
 it.each([
   ['ledger 0 or a recovery', []],
   ['a ledger from before the salts', [PROPOSAL]]
