@@ -36,9 +36,10 @@ require('http').createServer(({ url, method, headers, socket }, response) => {
   response.end(notes)
 }).listen(3000)`
 
+const CONTRACT = { adapter: 'http', binary: 'node', binargs: ['bin/app.js'], adapteroptions: { timeout: 5 } }
+
 async function open(nodes: number) {
-  const json = { adapter: 'http', binary: 'node', binargs: ['bin/app.js'], adapteroptions: { timeout: 5 } }
-  const { contract } = await prepareAdapted(json, { 'bin/app.js': APP })
+  const { contract } = await prepareAdapted(CONTRACT, { 'bin/app.js': APP })
   const { binary, binargs, keys } = contract
   const config = { ...keys, binary, binargs, exectimeout: 300_000 }
   const cluster = await Cluster.create({ nodes, contract: 'counter', config })
@@ -76,6 +77,11 @@ it('loses nothing by failed requests, a crash of one node, a backup and a clean 
   await cluster.waitUntilReady()
   await cluster.waitUntilSettled()
   expect(notes()).toBe('ab')
+  for (const index of [0, 1, 2, 3]) {
+    const { stdout } = await runCli(['status', cluster.node(index).dir])
+    expect(stdout).toMatch(/note +lost-memory/)
+    expect(stdout).not.toMatch(/results-differ|execution-failed/)
+  }
   // Nodes restart the server at most six times in a minute.
   await delay(60_000 - (Date.now() % 60_000))
 
@@ -92,6 +98,17 @@ it('loses nothing by failed requests, a crash of one node, a backup and a clean 
   expect(notes()).toBe('abcd')
   const replayed = await runCli(['replay', cluster.node(0).dir, '--from', '1', '--json'], 300_000)
   expect(JSON.parse(replayed.stdout)).toMatchObject({ ok: true, findings: [] })
+})
+
+it('saves before a deploy, so that a failed trial loses nothing', LONG, async () => {
+  const { cluster, call, notes } = await open(1)
+  await call('GET /login')
+  expect([await call('POST /files/one'), await call('POST /notes/a')]).toEqual(['200', '200 a'])
+  const { project } = await prepareAdapted(CONTRACT, { 'bin/app.js': 'process.exit(1)' })
+  const { stderr } = await runCli(['deploy', cluster.node(0).dir, project, '--wait', '200'], 300_000)
+  expect(stderr).toContain('was undone')
+  await call('GET /login')
+  expect([await call('GET /'), notes()]).toEqual(['200 a', 'a'])
 })
 
 it('a lone node restarts its server only once, and the page after a write needs no start', LONG, async () => {
