@@ -29,6 +29,7 @@ export const WEB: Dialect = {
     const [, status = '', text] = /^HTTP (\d{3})\b.*?\r?\n\r?\n(.*)$/s.exec(outcome.text) ?? []
     // Any other status counts as an answer, so the model rejects it unless its body is the right one.
     const isResponse = text !== undefined && ['answered', 'refused'].includes(outcome.kind)
+    if (isResponse && text.includes('the request may have had an effect')) return { kind: 'unknown', text }
     return isResponse ? { kind: KIND_OF_STATUS[status] ?? outcome.kind, text } : outcome
   }
 }

@@ -21,7 +21,7 @@ const LOSSES = { book: 'lost booking', row: 'lost row', file: 'lost file', note:
 /** Some of these sound as if their data did not matter. No pair of them is a name that the manual lets a read drop. */
 const WORDS = 'room order user audit price stock log temp tmp cache session lock'.split(' ')
 const NAMES = 8
-/** Without settings, a ledger waits a second for a save. */
+/** The adapter must learn of this delay by itself. */
 const SAVE_MS = [500, 950] as const
 const CALL_MS = 120_000
 
