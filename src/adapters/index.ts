@@ -14,4 +14,4 @@ export {
   OPTION_NAMES,
   openRequestsOf
 } from './options.ts'
-export { checkAdapter } from './release.ts'
+export { checkAdapter, releaseOf } from './release.ts'

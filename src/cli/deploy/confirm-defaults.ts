@@ -2,7 +2,8 @@
  * Stops `deploy`, `dev` and `devnet` from replacing a program by one with other defaults of the adapter, until the operator
  * has seen the changes and has confirmed them.
  */
-import { adaptedOf } from '../../adapters/index.ts'
+import { adaptedOf, releaseOf } from '../../adapters/index.ts'
+import { VERSION } from '../../base/util/package.ts'
 import { CliError } from '../errors.ts'
 import { describeChangedDefaults, findRelease } from '../project/adapters/changed-defaults.ts'
 import { printable, printNote } from '../terminal/output.ts'
@@ -21,7 +22,7 @@ interface Program {
 async function withRelease({ args, findRoot }: Program) {
   const command = adaptedOf({ args })
   if (command === null) return null
-  return { ...command, release: findRoot ? await findRelease(await findRoot()) : Number.POSITIVE_INFINITY }
+  return { ...command, release: findRoot ? await findRelease(await findRoot()) : releaseOf(VERSION) }
 }
 
 /** A dry run and a confirmed deploy only print the changes. */
