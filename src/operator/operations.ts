@@ -153,7 +153,7 @@ async function backup(
 ): Promise<BackupResult> {
   const { config, ledgers, state, engine } = node
   return await writeFile(node, target, asking, async (signal) => {
-    if (engine.status.contract.serverMemory === 'unsaved') await engine.saveServer()
+    if (engine.status.contract.serverMemory !== 'none') await engine.saveServer()
     const observers = node.network.connected().filter((peer) => !node.chain.isValidator(peer))
     const options = { ...order, keys, observers, signal, patienceMs: BACKUP_PATIENCE_MS, isProgramWhole }
     const running = { config, integrations: node.integrations.format(), absentAtStart: await absentAtStart }

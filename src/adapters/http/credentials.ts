@@ -1,6 +1,6 @@
 /**
  * Recognises logins, and the requests that depend on one. A session may live in the server's memory, which only the server
- * for ledgers has. These are guesses by names, so nothing that is saved may depend on them.
+ * for ledgers has. These are guesses by names: a request that looks like a login may be a write.
  */
 import type { Header, HttpRequest, HttpResponse } from './message.ts'
 

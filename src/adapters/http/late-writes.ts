@@ -11,6 +11,7 @@
  */
 
 import { statSync } from 'node:fs'
+import { running } from '../../sdk/node/ledger-secrets.ts'
 import { marks } from '../../sdk/node/marks.ts'
 import { runningNow } from '../../sdk/node/running-clock.ts'
 import { type FileChanges, nextFileTime } from '../changes.ts'
@@ -42,6 +43,8 @@ export const STAYS_BUSY =
 type Finding =
   /** `first` is the number of the first request without a save. */
   | { kind: 'probed'; first: number; hasTimerWritten: boolean }
+  /** A server with a past has ended without a save, so the next run may probe a new one. */
+  | { kind: 'ended' }
   /** Without `requests`, all are refused. */
   | { kind: 'refused'; text: string; requests?: number[] }
 
@@ -71,6 +74,14 @@ export class LateWrites {
     this.collect = collect
   }
 
+  /**
+   * How long a server that is to end may compute. Before a restart, no request could be refused for it, and a kill might
+   * leave half a file. So only the node's limit ends that wait, and the node then discards the execution.
+   */
+  get #busyMs(): number {
+    return running.farewellMs === undefined ? this.options.timeout * 1000 : Number.POSITIVE_INFINITY
+  }
+
   /** Call this for each request. Returns the reason if an earlier run has found that it cannot be saved. */
   admit(): string | undefined {
     const number = this.#count++
@@ -94,8 +105,9 @@ export class LateWrites {
    * Lets the server save all that it has, and ends it. If it cannot, its requests are undone and this never resolves.
    *
    * @param mayProbe false if to undo the ledger would lose an earlier save
+   * @param hasStayed its memory holds earlier ledgers, which the run after a probe would lack
    */
-  async stop(server: WebServer, mayProbe: boolean): Promise<void> {
+  async stop(server: WebServer, mayProbe: boolean, hasStayed: boolean): Promise<void> {
     const unsaved = this.#unsaved.splice(0)
     const hasNoSave = unsaved.length > 0 && (await this.#watch('findDataSince', this.#unsavedSinceNs))
     const isUnsaved = async () => hasNoSave && (await hasNoSave())
@@ -110,6 +122,11 @@ export class LateWrites {
     if (unsaved[0] === undefined || !hasTimer || !(await isUnsaved())) return await this.#end(server)
 
     const { number: first, message } = unsaved[0]
+    if (hasStayed) {
+      await this.#end(server)
+      if (await isUnsaved()) await this.#undo(server, { kind: 'ended' }, message)
+      return
+    }
     const probed = retries.findings<Finding>().find((found) => found.kind === 'probed' && found.first === first)
     if (probed?.kind === 'probed') {
       await this.#end(server)
@@ -166,12 +183,12 @@ export class LateWrites {
       // The save may hold the time, so the next ledger must come after it.
       if (!(await hasNoSave())) world.owe(WALL_MS)
     }
-    return await server.settle(this.options.timeout * 1000)
+    return await server.settle(this.#busyMs)
   }
 
   /** Lets real time pass for timers that the agreed world does not run, while `isAwaited`. Returns false for a busy server. */
   async awaitRealTimers(server: WebServer, isAwaited: () => Promise<boolean>): Promise<boolean> {
-    if (!(await server.settle(this.options.timeout * 1000))) return false
+    if (!(await server.settle(this.#busyMs))) return false
     const endMs = runningNow() + Math.min(WALL_MS, this.options.timeout * 1000)
     while (world.findFirstTimer(0) === 0 && runningNow() < endMs && (await isAwaited())) await world.pass(POLL_MS)
     return true

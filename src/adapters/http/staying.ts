@@ -71,11 +71,11 @@ export class Staying {
   #confirmed: Confirmed[] = []
   /** The looks that each route has left, in this run of the server. */
   readonly #looks = new Map<string, number>()
-  #hasConfirmed = false
+  #hasServed = false
   #holdsLogin = false
   #holdsUnsaved = false
   #toldMemory: ServerMemory = 'none'
-  #confirmedAtMs = 0
+  #servedAtMs = 0
   #idleMs = IDLE_MS_MIN
 
   constructor(options: AdapterOptions, stateDir: string, late: LateWrites) {
@@ -118,6 +118,16 @@ export class Staying {
     return this.#habits
   }
 
+  /** True if all that is known to save comes late. Then no guess about a request may spare it the wait. */
+  get #savesOnlyLate(): boolean {
+    const habits = this.#learnt
+    return !habits.has('at-once') && (habits.has('timer') || habits.has('stop'))
+  }
+
+  #needsSave({ isWrite, isSaved }: Confirmed): boolean {
+    return !isSaved && (isWrite || this.#savesOnlyLate)
+  }
+
   /** A new program may save in another way. */
   forget(): void {
     this.#habits = new SaveHabits()
@@ -125,21 +135,23 @@ export class Staying {
 
   noteStart(): void {
     this.#looks.clear()
-    this.#hasConfirmed = this.#holdsLogin = this.#holdsUnsaved = false
+    this.#hasServed = this.#holdsLogin = this.#holdsUnsaved = false
   }
 
   /** @param isSaved tells whether the request has written data */
   noteResponse(request: HttpRequest, response: HttpResponse, isSaved: () => boolean): void {
-    if (response.status >= 400 || !mustSave(request, this.options)) return
+    if (response.status >= 400) return
+    // A GET may change the memory too.
+    this.#hasServed = true
+    this.#servedAtMs = running.facts?.timems ?? 0
+    this.#idleMs = IDLE_MS_MIN
+    if (!mustSave(request, this.options)) return
     const isOfLogin = isLogin(request, response)
     const isWrite = !isOfLogin && !isMeantToRead(this.options.reads, request)
     const confirmed = { route: routeOf(request), isWrite, isSaved: isSaved(), message: marks.current }
     this.#confirmed.push(confirmed)
     if (isWrite && confirmed.isSaved) this.#learnt.add('at-once')
-    this.#hasConfirmed = true
     this.#holdsLogin ||= isOfLogin && !confirmed.isSaved
-    this.#confirmedAtMs = running.facts?.timems ?? 0
-    this.#idleMs = IDLE_MS_MIN
   }
 
   /**
@@ -154,7 +166,7 @@ export class Staying {
     const { hasUnsaved } = this
     if (this.isWatching && isNew && retries.areOffered && !habits.has('stop') && this.#findRehearsed() === undefined)
       await this.#rehearse(server, first)
-    if (this.isWatching && hasUnsaved && habits.has('stop')) return false
+    if (this.isWatching && habits.has('stop') && confirmed.some((each) => this.#needsSave(each))) return false
     const hasSaved = (this.isWatching || this.options.linger !== undefined) && (await this.#lookAhead(server))
     if (hasUnsaved && !hasSaved && this.#isOffered) {
       habits.add('memory')
@@ -170,8 +182,8 @@ export class Staying {
 
   /** True if this ledger without requests is to run the server's timers. The pauses double, so that rest costs little. */
   isDueWhenIdle(): boolean {
-    const idleMs = (running.facts?.timems ?? 0) - this.#confirmedAtMs
-    if (!this.isWatching || !this.#hasConfirmed || idleMs < this.#idleMs) return false
+    const idleMs = (running.facts?.timems ?? 0) - this.#servedAtMs
+    if (!this.isWatching || !this.#hasServed || idleMs < this.#idleMs) return false
     this.#idleMs = 2 * idleMs
     return world.findFirstTimer(idleMs) !== null
   }
@@ -193,10 +205,9 @@ export class Staying {
     const findSave = await this.late.watchSaves()
     const isUnsaved = async () => this.#holdsUnsaved && (await findSave()) === null
     await this.late.drain(server, async () => false)
-    for (let ms = 0; ms < LAST_DRAIN_MS && !habits.has('at-once') && (await isUnsaved()); ms += DRAIN_MS)
-      world.runAhead(DRAIN_MS, 'monotonic')
+    await this.#runUntilSaved(isUnsaved, LAST_DRAIN_MS, DRAIN_MS)
     await this.late.terminate(server)
-    const path = this.#hasConfirmed ? await findSave() : null
+    const path = this.#hasServed ? await findSave() : null
     if (path === null) return null
     habits.savedAtMs = running.farewellMs
     if (!this.#holdsUnsaved) return null
@@ -226,7 +237,7 @@ export class Staying {
   #describeMemory(): ServerMemory {
     if (this.#holdsUnsaved) return 'unsaved'
     if (this.#holdsLogin) return 'logins'
-    return this.#hasConfirmed ? 'saved' : 'none'
+    return this.#hasServed ? 'saved' : 'none'
   }
 
   #findRehearsed(): Rehearsed | undefined {
@@ -269,17 +280,19 @@ export class Staying {
   async #lookAhead(server: WebServer): Promise<boolean> {
     const [confirmed, habits, { linger }] = [this.#confirmed, this.#learnt, this.options]
     if (linger !== undefined) return await this.#saves(() => world.pass(linger))
-    const looksOf = (route: string) => this.#looks.get(route) ?? (this.#looks.size < ROUTES_MAX ? VAIN_LOOKS.first : 0)
-    const hopeful = confirmed.filter(({ route }) => looksOf(route) > 0)
+    // All further routes count as one.
+    const keyOf = (route: string) => (this.#looks.has(route) || this.#looks.size < ROUTES_MAX ? route : '')
+    const looksOf = (route: string) => this.#looks.get(keyOf(route)) ?? VAIN_LOOKS.first
+    const hopeful = confirmed.filter(({ route }) => this.#savesOnlyLate || looksOf(route) > 0)
     if (hopeful.length === 0 && !habits.has('timer')) return false
     if (world.findFirstTimer(habits.has('timer') ? DRAIN_MS : LOOK_MS) === null) return false
     const findSave = await this.late.watchSaves()
     const lacksSave = async () => (await findSave()) === null
-    const hasUnsaved = hopeful.some(isUnsavedWrite)
+    const hasUnsaved = hopeful.some((each) => this.#needsSave(each))
     await this.late.awaitRealTimers(server, async () => hasUnsaved && (await lacksSave()))
     world.runAhead(LOOK_MS, 'monotonic')
     const looksFar = hasUnsaved ? habits.has('timer') : hopeful.length > 0 && habits.has('slow-timer')
-    if (looksFar && (await lacksSave())) await this.#runUntilSaved(lacksSave)
+    if (looksFar && (await lacksSave())) await this.#runUntilSaved(lacksSave, DRAIN_MS, LOOK_MS)
     const waits = habits.has('wall-clock') && hopeful.length > 0
     for (let ms = 0; waits && ms < WALL_MS && world.findFirstTimer(WALL_MS) !== null; ms += WALL_STEP_MS) {
       if (!(await lacksSave())) break
@@ -290,16 +303,16 @@ export class Staying {
     const hasSaved = !(await lacksSave())
     if (hasSaved) habits.add('timer')
     for (const route of new Set(hopeful.map(({ route }) => route)))
-      this.#looks.set(route, hasSaved ? VAIN_LOOKS.later : looksOf(route) - 1)
+      this.#looks.set(keyOf(route), hasSaved ? VAIN_LOOKS.later : looksOf(route) - 1)
     return hasSaved
   }
 
   /** Each run ends at its last timer, so it takes the next one too. */
-  async #runUntilSaved(lacksSave: () => Promise<boolean>): Promise<void> {
-    for (let ms = 0; ms < DRAIN_MS && (await lacksSave());) {
-      const firstMs = world.findFirstTimer(DRAIN_MS - ms)
+  async #runUntilSaved(lacksSave: () => Promise<boolean>, limitMs: number, stepMinMs: number): Promise<void> {
+    for (let ms = 0; ms < limitMs && (await lacksSave());) {
+      const firstMs = world.findFirstTimer(limitMs - ms)
       if (firstMs === null) return
-      const stepMs = Math.max(firstMs + 1, LOOK_MS)
+      const stepMs = Math.max(firstMs + 1, stepMinMs)
       world.runAhead(stepMs, 'monotonic')
       ms += stepMs
     }

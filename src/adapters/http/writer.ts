@@ -137,7 +137,7 @@ export class LedgerServer {
           hold: (server) => this.#hold(server),
           shutDown: () => this.#shutDown()
         })
-      : runOnNode((server) => this.#late.stop(server, !this.#staying.followsSave), this.#changes)
+      : runOnNode((server) => this.#late.stop(server, !this.#staying.followsSave, this.#hasStayed), this.#changes)
   }
 
   /** @throws Refusal as `refuse` does, if the request has had no effect */

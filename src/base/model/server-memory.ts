@@ -1,7 +1,7 @@
 /**
  * The http adapter tells its node on standard error what its server's memory holds, whenever that changes:
- * - none: no request has been confirmed since its start.
- * - saved: each has saved something, and may yet save more.
+ * - none: no request has succeeded since its start.
+ * - saved: each write has saved something, and any request may have left more.
  * - logins: a login has saved nothing.
  * - unsaved: another write has saved nothing.
  */

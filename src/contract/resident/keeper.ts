@@ -8,6 +8,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { ASKS_FOR_DISK } from '../../base/model/close-watch.ts'
 import { findServerMemory, type ServerMemory } from '../../base/model/server-memory.ts'
+import { WIRE, wireOf } from '../../base/model/wire.ts'
 import { setActiveTimeout } from '../../base/util/active-clock.ts'
 import { specOf } from '../fdlist/run.ts'
 import { adapterOf } from '../run/agreed-world.ts'
@@ -20,8 +21,13 @@ import { lifetimeOf, periodOf } from './lifetime.ts'
 import { ResidentProcess } from './process.ts'
 import { asShutdown, DONE } from './supervised.ts'
 
-/** An adapter gets this long to shut its server down gracefully. */
-const SHUTDOWN_MS = 15_000
+/**
+ * Where servers do not stay, an adapter is killed after this time for its shutdown. Otherwise the limits of an execution
+ * apply, which discard a half-written state.
+ */
+const SHUTDOWN_MS = 6000
+const SAVE_DISCARDED =
+  'the execution in which it had saved was discarded. The writes that it had saved only then are lost'
 
 /** A process, and what it was started with. */
 interface Kept {
@@ -46,13 +52,17 @@ export class ProcessKeeper {
   #kept: Kept | null = null
   /** What the last adapter has said of its server. It outlasts a kill, until the next start has reported the loss. */
   #memory: ServerMemory = 'none'
+  /** True if the last execution began with a shutdown that had writes to save. They are lost unless it is agreed. */
+  #hasSavedLast = false
   /** The program whose adapter has asked to keep its copy of the state on the disk. */
   #onDisk: Pick<StartSpec, 'programHash'> | null = null
 
   /** Returns the kept process if it may serve this execution, and otherwise a new one. */
   async obtain(context: RunContext): Promise<ResidentProcess> {
     const kept = this.#kept
-    const cause = this.#memory === 'none' ? null : describeRestart(kept, context)
+    let cause = this.#memory === 'none' ? null : describeRestart(kept, context)
+    if (this.#hasSavedLast && !context.execution.continues) cause = SAVE_DISCARDED
+    this.#hasSavedLast = false
     if (kept !== null) {
       const { process } = kept
       const state = this.#stateOf(kept, context)
@@ -62,8 +72,10 @@ export class ProcessKeeper {
         return process
       }
       if (state === 'outdated' && process.hasMarks) {
+        const wasUnsaved = this.#memory === 'unsaved'
         await shutDownAdapter(process, kept.spec, context)
         this.noteMemory(process)
+        this.#hasSavedLast = wasUnsaved && this.#memory !== 'unsaved'
       }
     }
     if (cause !== null) context.tools.lostMemory.note(cause, context.execution.seq)
@@ -77,7 +89,9 @@ export class ProcessKeeper {
   }
 
   noteMemory({ logs }: ResidentProcess): void {
-    this.#memory = findServerMemory(logs[1].tail) ?? this.#memory
+    const told = findServerMemory(logs[1].tail) ?? this.#memory
+    // The server prints there too, and may quote a user. That must not cost it the chance to save.
+    this.#memory = told === 'none' && this.#memory !== 'none' ? 'saved' : told
   }
 
   /** An adapter asks on stderr to have its copy of the state on the disk. The next process gets that. */
@@ -135,7 +149,7 @@ function describeRestart(kept: Kept | null, context: RunContext): string {
   if (kept === null || !execution.continues) return 'an execution has failed, or its result was not agreed'
   if (execution.renews) return 'a node has stopped, started, made a backup, approved a deploy or got another result'
   if (kept.period !== periodFor(context)) return 'all nodes restart it at midnight UTC'
-  return 'it was near its limit for memory or /tmp, or its limits have changed'
+  return 'its limits have changed, or a file of this machine that its sandbox shows or hides'
 }
 
 function continueLogs(process: ResidentProcess, { tools }: RunContext): void {
@@ -151,7 +165,8 @@ async function shutDownAdapter(process: ResidentProcess, started: StartSpec, con
   const { options, execution, supervisor, spec } = context
   if (options.readOnly !== undefined || options.intercept !== undefined || !process.isAdapter) return
   continueLogs(process, context)
-  const cancelTimeout = setActiveTimeout(() => process.kill(), SHUTDOWN_MS)
+  const serversStay = execution.config !== undefined && wireOf(execution.config) >= WIRE.stayingServers
+  const cancelTimeout = serversStay ? undefined : setActiveTimeout(() => process.kill(), SHUTDOWN_MS)
   const onStarted = (): void => {
     process.resume()
     // The server's clock must not pass the time at which the next one may start.

@@ -1,0 +1,127 @@
+/** With no options, a write that an adapted server has confirmed survives all that would not kill the bare server. */
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import { describe, expect, it } from 'vitest'
+import { MEMORY_LINE } from '../../src/base/model/server-memory.ts'
+import { brief, openAdapted } from '../helpers/adapted.ts'
+import { skipFor } from '../helpers/needs.ts'
+import { findTracingLack } from '../helpers/tracing-lack.ts'
+
+const ON_SIGTERM = "process.on('SIGTERM', () => { save(); process.exit() })"
+
+/** The server adds each path but / to its data, and answers with all of it. @param then runs after that */
+async function open(setup: string, then = '', json = {}, keys = {}) {
+  const app = `
+const fs = require('fs')
+let data = fs.existsSync('data') ? fs.readFileSync('data', 'utf8') : ''
+const save = () => fs.writeFileSync('data', data)
+${setup}
+require('http').createServer(({ url }, response) => {
+  if (url !== '/') {
+    data += url
+    ${then}
+  }
+  response.end(data)
+}).listen(3000)`
+  const opened = await openAdapted(
+    { adapter: 'http', binary: 'node', binargs: ['bin/app.js'], ...json },
+    { 'bin/app.js': app },
+    keys
+  )
+  /** Sends each message in a ledger of its own, and returns the last answer. */
+  async function ask(...messages: string[]): Promise<string> {
+    let answer = ''
+    for (const message of messages) answer = (await opened.send([message])).answers.map(brief).join()
+    return answer
+  }
+  return { ...opened, ask }
+}
+
+describe('a server that saves late', skipFor(findTracingLack()), () => {
+  it('keeps what an earlier ledger has left in its memory when it is stopped for a write', async () => {
+    const { ask, fileOf } = await open(`${ON_SIGTERM}; setInterval(() => {}, 3600e3)`)
+    expect(await ask('POST /one', 'GET /redeem', 'POST /two')).toBe('200 /one/redeem/two')
+    expect(fileOf('data')).toBe('/one/redeem/two')
+  })
+
+  it('has a write refused that only an hourly timer would save, also after a page', async () => {
+    const { ask } = await open('', 'setTimeout(save, 3600e3)')
+    expect(await ask('POST /one')).toMatch(/^502 .*more than a minute later/)
+    expect(await ask('POST /')).toBe('200 ')
+    expect(await ask('GET /', 'POST /two')).toMatch(/^502 .*more than a minute later/)
+  })
+
+  it.each([
+    ['on SIGTERM', ON_SIGTERM, ''],
+    ['by a timer', '', 'setTimeout(save, 20_000)']
+  ])('saves a write that looks like a login before it answers, %s', async (_, setup, then) => {
+    const { ask, fileOf } = await open(setup, then)
+    await ask('POST /one', 'POST /register {"password": "a"}')
+    expect(fileOf('data')).toBe('/one/register')
+  })
+
+  it('has its timer awaited on any number of routes', async () => {
+    const then = "if (url === '/file') fs.writeFileSync('file', ''); else setTimeout(save, 20_000)"
+    const { ask, send, fileOf } = await open('', then)
+    await ask('POST /one', 'POST /file')
+    const names = Array.from(
+      { length: 64 },
+      (_, index) => `POST /${'a'.repeat(1 + (index % 8))}/${'b'.repeat(1 + (index >> 3))}`
+    )
+    for (const name of names) await send([name])
+    await ask('POST /last')
+    expect(fileOf('data')).toMatch(/\/last$/)
+  })
+
+  it('gets its flush of five minutes before a restart, although it saves other writes at once', async () => {
+    const then = "if (url === '/file') fs.writeFileSync('file', '')"
+    const { ask, send, fileOf } = await open('setInterval(save, 300_000)', then)
+    await ask('POST /file', 'POST /note')
+    await send([], { renews: true })
+    expect(fileOf('data')).toBe('/file/note')
+  })
+
+  it('may compute for longer than a request as it saves before a restart', async () => {
+    const setup = `process.on('SIGTERM', () => {
+      fs.writeFileSync('data', 'half')
+      while (!fs.existsSync('../bin/go'));
+      save()
+      process.exit()
+    })`
+    const { ask, send, fileOf, dir } = await open(setup, '', { adapteroptions: { timeout: 2 } })
+    await ask('GET /', 'POST /one')
+    const restart = send([], { renews: true })
+    await delay(3000)
+    writeFileSync(join(dir, 'bin/go'), '')
+    await restart
+    expect(fileOf('data')).toBe('/one')
+  })
+
+  it('leaves no half-written file when its shutdown does not end', async () => {
+    const setup = "process.on('SIGTERM', () => { fs.writeFileSync('data', 'half'); for (;;); })"
+    const { ask, send, fileOf } = await open(setup, 'save()', { adapteroptions: { timeout: 2 } }, { exectimeout: 8000 })
+    await ask('GET /', 'POST /one')
+    await send([], { renews: true })
+    expect(fileOf('data')).toBe('/one')
+  })
+
+  it('is reported if the execution in which it has saved is discarded', async () => {
+    const { ask, send, node } = await open(ON_SIGTERM)
+    await ask('GET /', 'POST /one')
+    await send([], { renews: true })
+    await send([], { continues: false })
+    expect(node.runner.lostMemory).toContain('are lost')
+  })
+
+  it('is known to the node after a mere GET, whatever users make it print', async () => {
+    const { ask, node } = await open(
+      ON_SIGTERM,
+      `if (url === '/print') console.error(${JSON.stringify(`${MEMORY_LINE}none`)})`
+    )
+    await ask('GET /redeem')
+    expect(node.runner.serverMemory).not.toBe('none')
+    await ask('GET /print')
+    expect(node.runner.serverMemory).not.toBe('none')
+  })
+})
