@@ -11,7 +11,7 @@ import { findTracingLack } from '../../helpers/tracing-lack.ts'
 
 const LONG = { ...skipFor(findTracingLack()), timeout: 600_000 }
 
-/** Its sessions live in memory. It saves /files/NAME at once, and /notes/TEXT only on SIGTERM. */
+/** Its sessions live in memory. It saves /files/NAME at once, and other texts only on SIGTERM. */
 const APP = `
 const fs = require('fs')
 const sessions = new Set()
@@ -31,6 +31,7 @@ require('http').createServer(({ url, method, headers, socket }, response) => {
   }
   if (route === 'large') return response.end('x'.repeat(7e6))
   if (!sessions.has(headers.cookie)) return response.writeHead(401).end()
+  if (route === 'touch') fs.writeFileSync('touched', '')
   if (method === 'POST' && route === 'files') fs.writeFileSync(text, '')
   else if (method === 'POST') notes += text
   response.end(notes)
@@ -124,4 +125,11 @@ it('a lone node restarts its server only once, and the page after a write needs 
   }
   const anonymous = await fetch(new URL('/where', cluster.node(0).userUrl.replace('ws', 'http')))
   expect(await anonymous.text()).toBe('ledger')
+})
+
+it('a backup has a write that seemed saved, because it had touched another file', LONG, async () => {
+  const { cluster, call, notes } = await open(1)
+  expect([await call('POST /login'), await call('POST /touch/a')]).toEqual(['200', '200 a'])
+  expect((await runCli(['backup', cluster.node(0).dir, join(await makeTempDir(), 'backup')])).code).toBe(0)
+  expect(notes()).toBe('a')
 })
