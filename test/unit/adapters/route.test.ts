@@ -42,7 +42,9 @@ async function call(line: string, { headers = {}, body = Buffer.of(), answers = 
   }
   const answered = (payload: Buffer) => ({ answers: [{ kind: 'text', payload }] })
   const calls = {
-    read: async (_: Exchange, message: Uint8Array, user = 'nobody') => [answer(`read of ${user}`, message)],
+    read: async (_: Exchange, message: Uint8Array, user = 'nobody') => ({
+      outputs: [answer(`read of ${user}`, message)]
+    }),
     request: async (_: Exchange, message: Uint8Array) => answered(answer('request', message)),
     requestSigned: async () => answered(answer('signed', Buffer.of()))
   }
