@@ -1,5 +1,5 @@
 /** With no options, a server's memory lasts, unless it must be stopped for a save. */
-import { existsSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { pino } from 'pino'
@@ -7,7 +7,7 @@ import { describe, expect, it } from 'vitest'
 import { loadConfig } from '../../src/config/index.ts'
 import { createRunner } from '../../src/engine/run/runner.ts'
 import { brief, openAdapted } from '../helpers/adapted.ts'
-import { skipFor } from '../helpers/needs.ts'
+import { NEEDS_PYTHON, skipFor } from '../helpers/needs.ts'
 import { findTracingLack } from '../helpers/tracing-lack.ts'
 
 const DEFERRED = 'hp-deferred: 1'
@@ -137,6 +137,24 @@ describe('a server with no options', skipFor(findTracingLack()), () => {
       setInterval(() => { db.close(); db = connect() }, 3600e3)`
     const { ask } = await open(setup, "(db.prepare('SELECT * FROM users').get(), ++count)")
     expect(await ask('POST /ada', 'POST /ada')).toEqual(['200 1', '200 2'])
+  })
+
+  it('starts once in a ledger if it is stopped for a mapped file', NEEDS_PYTHON, async () => {
+    const app = `
+import mmap, sys, wsgiref.simple_server
+print("starting", file=sys.stderr, flush=True)
+file = open("table", "a+b")
+file.truncate(1)
+table = mmap.mmap(file.fileno(), 1)
+def serve(request, start):
+    table[0] += 1
+    start("200 OK", [])
+    return [b"%d" % table[0]]
+wsgiref.simple_server.make_server("127.0.0.1", 3000, serve).serve_forever()`
+    const json = { adapter: 'http', binary: '/usr/bin/python3', binargs: ['bin/app.py'] }
+    const { send, dir } = await openAdapted(json, { 'bin/app.py': app })
+    for (const count of [1, 2]) expect((await send(['POST /'])).answers.map(brief)).toEqual([`200 ${count}`])
+    expect(readFileSync(join(dir, 'log/contract.stderr.log'), 'utf8').match(/starting/g)).toHaveLength(2)
   })
 
   it('is stopped after each ledger while nodes of release 0.13 may take part', async () => {

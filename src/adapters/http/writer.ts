@@ -225,20 +225,26 @@ export class LedgerServer {
   /** Ends the requests of a server that should stay. */
   async #keep(server: WebServer): Promise<void> {
     await this.#hold(server)
-    if (!(await this.#staying.awaitSaves(server, !this.#hasPast))) {
+    // A server with a mapping is stopped in any case, and a rehearsal would start it twice in each ledger.
+    const mayRehearse = !this.#hasPast && this.#findMapped(server) === undefined
+    if (!(await this.#staying.awaitSaves(server, mayRehearse))) {
       warnOfStop('it saves only when it is stopped, or minutes after its response')
       return await this.#retire()
     }
     await server.settle(this.options.timeout * 1000)
     await this.#late.checkPort(server)
     // The node cannot see later writes to a mapping, and would kill the server before it has saved.
-    const prefix = `${realpathSync(this.stateDir)}/`
-    const mapped = listMappedPaths(server.pids(), 'now').find(
-      (path) => path.startsWith(prefix) && !path.endsWith('-shm')
-    )
+    const mapped = this.#findMapped(server)
     if (mapped === undefined) return
-    warnOfStop(`it keeps ${mapped.slice(prefix.length)} mapped for writing`)
+    warnOfStop(`it keeps ${mapped} mapped for writing`)
     await this.#retire()
+  }
+
+  /** Returns a file of the state that the server has mapped for writing. */
+  #findMapped(server: WebServer): string | undefined {
+    const prefix = `${realpathSync(this.stateDir)}/`
+    const paths = listMappedPaths(server.pids(), 'now')
+    return paths.find((path) => path.startsWith(prefix) && !path.endsWith('-shm'))?.slice(prefix.length)
   }
 
   async #try(request: HttpRequest, user: string, budget: LedgerBudget): Promise<Buffer | Failure> {
