@@ -68,7 +68,7 @@ it('a held node does not blame the validators whose votes it is not given', asyn
 it.each([
   ['us', 'recovery', 'runs, but this node refuses it because of a recovery', /stop that node .*recover --accept/],
   ['peer', 'recovery', 'runs, but it refuses this node because of a recovery', /stop this node .*recover --accept/],
-  ['peer', 'restricted', expect.stringContaining('admits only validators'), /`hp-p2p peers admit`/],
+  ['peer', 'restricted', expect.stringContaining('takes only validators'), /`hp-p2p peers admit`/],
   ['peer', 'rm -rf /', 'runs, but it refuses this node', /^`hp-p2p peers` shows the reason$/]
 ] as const)('a validator refused by %s with the code "%s" is not called down', async (by, code, found, remedy) => {
   const rig = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
