@@ -11,7 +11,6 @@
  */
 
 import { statSync } from 'node:fs'
-import { running } from '../../sdk/node/ledger-secrets.ts'
 import { marks } from '../../sdk/node/marks.ts'
 import { runningNow } from '../../sdk/node/running-clock.ts'
 import { type FileChanges, nextFileTime } from '../changes.ts'
@@ -60,6 +59,11 @@ export class LateWrites {
   private readonly options: AdapterOptions
   private readonly changes: FileChanges
   private readonly collect: () => Promise<unknown>
+  /**
+   * Set while a server ends for which no request could be refused. A kill might leave half a file, so only the node's limit
+   * ends that wait, and the node then discards the execution.
+   */
+  mayTakeLong = false
   /** Counts the requests of this ledger. */
   #count = 0
   /** Those that have succeeded without writing data. */
@@ -74,12 +78,9 @@ export class LateWrites {
     this.collect = collect
   }
 
-  /**
-   * How long a server that is to end may compute. Before a restart, no request could be refused for it, and a kill might
-   * leave half a file. So only the node's limit ends that wait, and the node then discards the execution.
-   */
+  /** How long a server that is to end may compute. */
   get #busyMs(): number {
-    return running.farewellMs === undefined ? this.options.timeout * 1000 : Number.POSITIVE_INFINITY
+    return this.mayTakeLong ? Number.POSITIVE_INFINITY : this.options.timeout * 1000
   }
 
   /** Call this for each request. Returns the reason if an earlier run has found that it cannot be saved. */

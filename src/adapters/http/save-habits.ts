@@ -19,7 +19,9 @@ const HABITS = [
   'wall-clock',
   /** No timer saves in time, so the server must be stopped for a save. */
   'stop',
-  /** It has saved a write at once. What its shutdown writes is then no proof of a late save. */
+  /** It was stopped while it held an unsaved write, so no further stop is needed to learn. */
+  'tried',
+  /** It has saved a write at once. */
   'at-once'
 ] as const
 export type Habit = (typeof HABITS)[number]

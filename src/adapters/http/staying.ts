@@ -8,7 +8,8 @@
  * - A look ahead. After a write, the timers of the next seconds run at once. That makes the server's monotonic clock
  *   gain, so a route gets only a few looks that find nothing.
  * - Waiting. Timers also run between requests, and the server is stopped before a restart. A write at such a time is
- *   taken for a late save if some confirmed write had saved nothing.
+ *   taken for a late save if some confirmed write had saved nothing. A server that has never saved a write, and that no
+ *   rehearsal has tried, gets that stop in its first quiet spell.
  *
  * Until it has learnt of a late save, a kill loses what the bare server would lose. The evidence for a stop must be strong,
  * because many servers write something as they end, and each stop logs their users out.
@@ -38,6 +39,8 @@ const ROUTES_MAX = 64
 /** Before a restart, timers run this far for a write that is still unsaved. */
 const LAST_DRAIN_MS = 15 * 60_000
 const IDLE_MS_MIN = 500
+/** A pause of this length is unlikely to lie within one upload or form. */
+const QUIET_MS = 30_000
 
 /** A request that the server has confirmed in this ledger. */
 interface Confirmed {
@@ -188,6 +191,14 @@ export class Staying {
     return world.findFirstTimer(idleMs) !== null
   }
 
+  /** True if only a stop can show whether the server would save what it holds. */
+  get isDueForTrialStop(): boolean {
+    const habits = this.#learnt
+    const isKnown = (['at-once', 'timer', 'stop', 'tried'] as const).some((habit) => habits.has(habit))
+    const idleMs = (running.facts?.timems ?? 0) - this.#servedAtMs
+    return this.isWatching && this.#holdsUnsaved && !isKnown && idleMs >= QUIET_MS
+  }
+
   /** The server has written between two ledgers. */
   noteOverdue(): void {
     if (!this.#holdsUnsaved) return
@@ -199,22 +210,20 @@ export class Staying {
     habits.add('timer')
   }
 
-  /** Stops the server before a restart. Returns the file if that may have been a late save which it cannot act on. */
-  async stopForRestart(server: WebServer): Promise<string | null> {
+  /** Stops the server where no request waits for it, and learns from what it saves. */
+  async stopForRestart(server: WebServer): Promise<void> {
     const habits = this.#learnt
+    this.late.mayTakeLong = true
     const findSave = await this.late.watchSaves()
     const isUnsaved = async () => this.#holdsUnsaved && (await findSave()) === null
     await this.late.drain(server, async () => false)
     await this.#runUntilSaved(isUnsaved, LAST_DRAIN_MS, DRAIN_MS)
     await this.late.terminate(server)
-    const path = this.#hasServed ? await findSave() : null
-    if (path === null) return null
-    habits.savedAtMs = running.farewellMs
-    if (!this.#holdsUnsaved) return null
-    this.#holdsUnsaved = false
-    if (habits.has('at-once')) return path
-    habits.add('stop')
-    return null
+    this.late.mayTakeLong = false
+    const hasSaved = this.#hasServed && (await findSave()) !== null
+    if (hasSaved) habits.savedAtMs = running.farewellMs
+    if (this.#holdsUnsaved) habits.add(hasSaved ? 'stop' : 'tried')
+    if (hasSaved) this.#holdsUnsaved = false
   }
 
   /**
@@ -252,6 +261,7 @@ export class Staying {
     if (wasQuiet && !(await this.late.terminate(server))) await this.late.refuse(server, STAYS_BUSY)
     const neverSavesAtOnce = this.hasUnsaved && !this.#learnt.has('at-once')
     if (neverSavesAtOnce && !habits.includes('timer') && (await findSave()) !== null) habits.push('stop')
+    else if (neverSavesAtOnce) habits.push('tried')
     await server.kill()
     return await retries.undoAtEnd({ kind: 'rehearsed', habits } satisfies Rehearsed, message)
   }

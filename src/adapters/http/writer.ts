@@ -186,9 +186,14 @@ export class LedgerServer {
 
   async endIdleLedger(ledgerHash: string): Promise<void> {
     await this.#times.beginUncharged(this.isOnTrial)
-    if (this.#server !== null && this.#staying.isDueWhenIdle()) {
+    if (this.#server !== null && (this.#staying.isDueWhenIdle() || this.#staying.isDueForTrialStop)) {
       const sinceNs = this.#restsSinceNs ?? 0n
       await this.#wake()
+      if (this.#staying.isDueForTrialStop) {
+        warnOfStop('it has saved no write yet, and only one stop shows whether it does so as it ends')
+        await this.#staying.stopForRestart(this.#server)
+        await this.#shutDown()
+      }
       if (this.#changes.findSince(sinceNs) !== null) this.#logs.advance(ledgerHash)
       return await this.#rest()
     }
@@ -207,9 +212,9 @@ export class LedgerServer {
     await this.#wake(FAREWELL_MS)
     const beganNs = await nextFileTime()
     const { isWatching } = this.#staying
-    const doubtful = isWatching ? await this.#staying.stopForRestart(this.#server) : null
+    if (isWatching) await this.#staying.stopForRestart(this.#server)
     await this.#shutDown()
-    const path = isWatching ? doubtful : this.#changes.findDataSince(beganNs)
+    const path = isWatching ? null : this.#changes.findDataSince(beganNs)
     if (path?.endsWith('/') === false) warnOfOverdue(path, 'when it was stopped')
     this.#staying.endLedger(true)
     await this.#checkpointLogs()
