@@ -75,7 +75,6 @@ export class Staying {
   /** The looks that each route has left, in this run of the server. */
   readonly #looks = new Map<string, number>()
   #hasServed = false
-  #holdsLogin = false
   #holdsUnsaved = false
   #toldMemory: ServerMemory = 'none'
   #servedAtMs = 0
@@ -138,7 +137,7 @@ export class Staying {
 
   noteStart(): void {
     this.#looks.clear()
-    this.#hasServed = this.#holdsLogin = this.#holdsUnsaved = false
+    this.#hasServed = this.#holdsUnsaved = false
   }
 
   /** @param isSaved tells whether the request has written data */
@@ -154,7 +153,6 @@ export class Staying {
     const confirmed = { route: routeOf(request), isWrite, isSaved: isSaved(), message: marks.current }
     this.#confirmed.push(confirmed)
     if (isWrite && confirmed.isSaved) this.#learnt.add('at-once')
-    this.#holdsLogin ||= isOfLogin && !confirmed.isSaved
   }
 
   /**
@@ -245,7 +243,6 @@ export class Staying {
 
   #describeMemory(): ServerMemory {
     if (this.#holdsUnsaved) return 'unsaved'
-    if (this.#holdsLogin) return 'logins'
     return this.#hasServed ? 'saved' : 'none'
   }
 

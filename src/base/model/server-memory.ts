@@ -2,10 +2,9 @@
  * The http adapter tells its node on standard error what its server's memory holds, whenever that changes:
  * - none: no request has succeeded since its start.
  * - saved: each write has saved something, and any request may have left more.
- * - logins: a login has saved nothing.
- * - unsaved: another write has saved nothing.
+ * - unsaved: a write other than a login has saved nothing.
  */
-export const SERVER_MEMORIES = ['none', 'saved', 'logins', 'unsaved'] as const
+export const SERVER_MEMORIES = ['none', 'saved', 'unsaved'] as const
 export type ServerMemory = (typeof SERVER_MEMORIES)[number]
 
 export const MEMORY_LINE = "[adapter] Note: the server's memory is: "
