@@ -33,7 +33,6 @@ const CASES: [release: number, old: string, now: string, named: (string | undefi
   [12, 'http home=false verbatim=false', `${CHOSEN} home=false verbatim=true`, []],
   [13, 'http shutdown=false', 'http hashkeys=true keepreader=true', ['"hashkeys": false']],
   [14, 'http', 'http hashkeys=true', ['"hashkeys": false']],
-  [13, 'http', 'http hashkeys=false', [SHUTDOWN, READER]],
   [13, 'http', 'http hashkeys=false writes=/*', [SHUTDOWN]],
   [14, 'http', 'http hashkeys=false', []],
   [13, 'http', 'http hashkeys=false keepreader=true', [SHUTDOWN]],
@@ -71,4 +70,11 @@ it.each(CASES)('over release 0.%i with "%s", a deploy of "%s" names %j', (releas
     expect(checkOption(key, JSON.parse(json))).toBeNull()
     expect(describeChangedDefaults(adapted(old, release), kept)).toEqual(changes.filter((each) => each !== change))
   }
+})
+
+it('names both changes of a server with no options from release 0.14 on, and `shutdown` settles both', () => {
+  const describe = (now: string, release: number) =>
+    describeChangedDefaults(adapted('http hashkeys=true', 13), adapted(`http hashkeys=true${now}`, release))
+  expect(describe('', 14)).toEqual([expect.stringContaining(SHUTDOWN), expect.stringContaining(READER)])
+  expect([describe(' shutdown=true', 14), describe('', 13)]).toEqual([[], []])
 })
