@@ -301,10 +301,10 @@ describe('the command', () => {
     expect([readFileSync(receipt, 'utf8'), existsSync(`${receipt}.1`)]).toEqual([saved, false])
   })
 
-  it('names --link beside the description of a file', async () => {
+  it('names --download beside the description of a file', async () => {
     const { stdout, stderr } = await command(await urlsOf({}), '--read', file('a.txt', 'text/plain', '61')[1].message)
     expect(JSON.parse(stdout)).toEqual({ name: 'a.txt', type: 'text/plain', size: 1 })
-    expect(stderr).toContain('--link')
+    expect(stderr).toContain('--download')
   })
 
   it('prints with --agree only what that many nodes say', async () => {

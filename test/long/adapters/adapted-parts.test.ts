@@ -54,7 +54,7 @@ async function open(kind: Kind, fileAt = (_: number): [Buffer, string | Date] =>
     const part = await fetchPart(send, request, headerOf(request.headers, PART), spool)
     const result = typeof part === 'string' ? part : toMessage(part.response, request, part.header ? [part.header] : [])
     expect(typeof result === 'string' || measureOutput(result) <= roomForAnswer()).toBe(true)
-    return [typeof result === 'string' ? ownResponse(502, result) : result]
+    return { outputs: [typeof result === 'string' ? ownResponse(502, result) : result] }
   }
   const node = {} as ApiNode
   const fallbacks: HttpFallback[] = [
