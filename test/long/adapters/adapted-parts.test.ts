@@ -56,7 +56,7 @@ async function open(kind: Kind, fileAt = (_: number): [Buffer, string | Date] =>
     expect(typeof result === 'string' || measureOutput(result) <= roomForAnswer()).toBe(true)
     return { outputs: [typeof result === 'string' ? ownResponse(502, result) : result] }
   }
-  const node = {} as ApiNode
+  const node = { facts: () => ({}) } as ApiNode
   const fallbacks: HttpFallback[] = [
     createAdapterFallback({
       ...adapterParts({ reads: ['/file'] }),
