@@ -105,6 +105,42 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
     expect(fileOf('data')).toMatch(/\/last$/)
   })
 
+  it('has its timer awaited after any number of requests that had nothing to save', async () => {
+    const then =
+      "if (url === '/file') fs.writeFileSync('file', ''); else if (url.endsWith('add')) setTimeout(save, 20_000)"
+    const { ask, fileOf } = await open('setInterval(() => {}, 1000)', then)
+    await ask('POST /?add', 'POST /file', ...Array<string>(4).fill('POST /api?find'), 'POST /api?add')
+    expect(fileOf('data')).toMatch(/api\?add$/)
+  })
+
+  it('is awaited if it leaves a pause between two saves, which it measures by the wall clock', async () => {
+    const setup = `let [saved, savedAt] = [data, 0]
+      setInterval(() => {
+        if (data === saved || Date.now() < savedAt + 1500) return
+        [saved, savedAt] = [data, Date.now()]
+        save()
+      }, 500)`
+    const { ask, fileOf } = await open(setup)
+    await ask('POST /one', 'POST /two')
+    expect(fileOf('data')).toBe('/one/two')
+  })
+
+  it('is not stopped in a quiet spell while a timer may still save', async () => {
+    const { ask, send, fileOf } = await open('setInterval(save, 3600e3)')
+    await ask('GET /', 'POST /one')
+    await send([], { minutes: 1 })
+    await send([], { minutes: 61 })
+    expect(fileOf('data')).toBe('/one')
+  })
+
+  it('keeps its memory from write to write after a background job has run before a restart', async () => {
+    const job = "setInterval(() => fs.writeFileSync('job', ''), 50_000)"
+    const { ask, send } = await open(job, "if (url === '/file') fs.writeFileSync('file', '')")
+    await ask('POST /file', 'POST /search')
+    await send([], { renews: true })
+    expect(await ask('POST /first', 'POST /second')).toBe('200 /first/second')
+  })
+
   it('gets its flush of five minutes before a restart, although it saves other writes at once', async () => {
     const then = "if (url === '/file') fs.writeFileSync('file', '')"
     const { ask, send, fileOf } = await open('setInterval(save, 300_000)', then)

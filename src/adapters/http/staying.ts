@@ -6,7 +6,7 @@
  * - A rehearsal. A server that has started in this ledger has no memory to lose. After its first writes it is drained and
  *   stopped, the ledger is undone, and the second run knows the result.
  * - A look ahead. After a write, the timers of the next seconds run at once. That makes the server's monotonic clock
- *   gain, so a route gets only a few looks that find nothing.
+ *   gain, so until a timer is known to save, a route gets only a few looks that find nothing.
  * - Waiting. Timers also run between requests, and the server is stopped before a restart. A write at such a time is
  *   taken for a late save if some confirmed write had saved nothing. A server that has never saved a write, and that no
  *   rehearsal has tried, gets that stop in its first quiet spell.
@@ -78,6 +78,8 @@ export class Staying {
   #holdsUnsaved = false
   #toldMemory: ServerMemory = 'none'
   #servedAtMs = 0
+  /** A server may leave a pause after its start and between two saves. Until this time, it may be in one. */
+  #pauseEndMs = 0
   #idleMs = IDLE_MS_MIN
 
   constructor(options: AdapterOptions, stateDir: string, late: LateWrites) {
@@ -135,7 +137,12 @@ export class Staying {
     this.#habits = new SaveHabits()
   }
 
+  #notePause(waitedMs = 0): void {
+    this.#pauseEndMs = (running.facts?.timems ?? 0) + waitedMs + WALL_MS
+  }
+
   noteStart(): void {
+    this.#notePause()
     this.#looks.clear()
     this.#hasServed = this.#holdsUnsaved = false
   }
@@ -153,6 +160,7 @@ export class Staying {
     const confirmed = { route: routeOf(request), isWrite, isSaved: isSaved(), message: marks.current }
     this.#confirmed.push(confirmed)
     if (isWrite && confirmed.isSaved) this.#learnt.add('at-once')
+    else if (confirmed.isSaved) this.#notePause()
   }
 
   /**
@@ -189,16 +197,18 @@ export class Staying {
     return world.findFirstTimer(idleMs) !== null
   }
 
-  /** True if only a stop can show whether the server would save what it holds. */
+  /** True if only a stop can show whether the server would save what it holds. Any timer might still do so. */
   get isDueForTrialStop(): boolean {
     const habits = this.#learnt
     const isKnown = (['at-once', 'timer', 'stop', 'tried'] as const).some((habit) => habits.has(habit))
     const idleMs = (running.facts?.timems ?? 0) - this.#servedAtMs
-    return this.isWatching && this.#holdsUnsaved && !isKnown && idleMs >= QUIET_MS
+    if (!this.isWatching || !this.#holdsUnsaved || isKnown || idleMs < QUIET_MS) return false
+    return world.findFirstTimer(PROBE_MS) === null
   }
 
   /** The server has written between two ledgers. */
   noteOverdue(): void {
+    this.#notePause()
     if (!this.#holdsUnsaved) return
     const habits = this.#learnt
     this.#holdsUnsaved = false
@@ -215,11 +225,14 @@ export class Staying {
     const findSave = await this.late.watchSaves()
     const isUnsaved = async () => this.#holdsUnsaved && (await findSave()) === null
     await this.late.drain(server, async () => false)
+    const findLaterSave = await this.late.watchSaves()
     await this.#runUntilSaved(isUnsaved, LAST_DRAIN_MS, DRAIN_MS)
     await this.late.terminate(server)
     this.late.mayTakeLong = false
     const hasSaved = this.#hasServed && (await findSave()) !== null
     if (hasSaved) habits.savedAtMs = running.farewellMs
+    // A write of the drain alone may be a background job. If it is a save, a look ahead can await it.
+    if (hasSaved && habits.has('at-once') && (await findLaterSave()) === null) this.noteOverdue()
     if (this.#holdsUnsaved) habits.add(hasSaved ? 'stop' : 'tried')
     if (hasSaved) this.#holdsUnsaved = false
   }
@@ -290,7 +303,8 @@ export class Staying {
     // All further routes count as one.
     const keyOf = (route: string) => (this.#looks.has(route) || this.#looks.size < ROUTES_MAX ? route : '')
     const looksOf = (route: string) => this.#looks.get(keyOf(route)) ?? VAIN_LOOKS.first
-    const hopeful = confirmed.filter(({ route }) => this.#savesOnlyLate || looksOf(route) > 0)
+    const isAwaited = (each: Confirmed) => this.#savesOnlyLate || (habits.has('timer') && isUnsavedWrite(each))
+    const hopeful = confirmed.filter((each) => isAwaited(each) || looksOf(each.route) > 0)
     if (hopeful.length === 0 && !habits.has('timer')) return false
     if (world.findFirstTimer(habits.has('timer') ? DRAIN_MS : LOOK_MS) === null) return false
     const findSave = await this.late.watchSaves()
@@ -300,18 +314,29 @@ export class Staying {
     world.runAhead(LOOK_MS, 'monotonic')
     const looksFar = hasUnsaved ? habits.has('timer') : hopeful.length > 0 && habits.has('slow-timer')
     if (looksFar && (await lacksSave())) await this.#runUntilSaved(lacksSave, DRAIN_MS, LOOK_MS)
-    const waits = habits.has('wall-clock') && hopeful.length > 0
-    for (let ms = 0; waits && ms < WALL_MS && world.findFirstTimer(WALL_MS) !== null; ms += WALL_STEP_MS) {
-      if (!(await lacksSave())) break
-      world.skip(WALL_STEP_MS)
-      world.owe(WALL_STEP_MS)
-    }
+    let wallMs = 0
+    if (habits.has('wall-clock') && hopeful.length > 0) wallMs = WALL_MS
+    else if (habits.has('timer') && hasUnsaved) wallMs = this.#pauseEndMs - (running.facts?.timems ?? 0)
+    const waitedMs = await this.#waitUntilSaved(lacksSave, Math.min(wallMs, WALL_MS))
     await server.settle(this.options.timeout * 1000)
     const hasSaved = !(await lacksSave())
-    if (hasSaved) habits.add('timer')
+    if (hasSaved) {
+      habits.add('timer')
+      this.#notePause(waitedMs)
+    }
     for (const route of new Set(hopeful.map(({ route }) => route)))
       this.#looks.set(keyOf(route), hasSaved ? VAIN_LOOKS.later : looksOf(route) - 1)
     return hasSaved
+  }
+
+  /** Lets the wall clock run too, which takes real time. Returns how long. */
+  async #waitUntilSaved(lacksSave: () => Promise<boolean>, limitMs: number): Promise<number> {
+    let ms = 0
+    for (; ms < limitMs && world.findFirstTimer(WALL_MS) !== null && (await lacksSave()); ms += WALL_STEP_MS) {
+      world.skip(WALL_STEP_MS)
+      world.owe(WALL_STEP_MS)
+    }
+    return ms
   }
 
   /** Each run ends at its last timer, so it takes the next one too. */
