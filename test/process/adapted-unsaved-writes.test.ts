@@ -45,29 +45,6 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
     expect(fileOf('data')).toBe('/one/redeem/two')
   })
 
-  it('is stopped once in its first quiet spell if a page has started it, and then for each write', async () => {
-    const { ask, send, fileOf } = await open(ON_SIGTERM)
-    await ask('GET /', 'POST /one')
-    await send([], { minutes: 1 })
-    expect(fileOf('data')).toBe('/one')
-    await send(['POST /two'], { minutes: 1 })
-    expect(fileOf('data')).toBe('/one/two')
-  })
-
-  it('is stopped no second time if that saves nothing, and never if a rehearsal has shown it', async () => {
-    for (const [first, kept] of [
-      ['GET /', '/two'],
-      ['POST /', '/one/two']
-    ] as const) {
-      const { ask, send } = await open('')
-      await ask(first, 'POST /one')
-      await send([], { minutes: 1 })
-      await send(['POST /two'], { minutes: 1 })
-      await send([], { minutes: 2 })
-      expect((await send(['GET /'], { minutes: 2 })).answers.map(brief)).toEqual([`200 ${kept}`])
-    }
-  })
-
   it('is awaited once its shutdown has saved a write, although it saves others at once', async () => {
     const { ask, send, fileOf } = await open(ON_SIGTERM, "if (url === '/file') fs.writeFileSync('file', '')")
     await ask('POST /file', 'POST /one')

@@ -19,8 +19,6 @@ const HABITS = [
   'wall-clock',
   /** No timer saves in time, so the server must be stopped for a save. */
   'stop',
-  /** It was stopped while it held an unsaved write, so no further stop is needed to learn. */
-  'tried',
   /** It has saved a write at once. */
   'at-once'
 ] as const

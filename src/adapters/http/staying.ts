@@ -8,8 +8,7 @@
  * - A look ahead. After a write, the timers of the next seconds run at once. That makes the server's monotonic clock
  *   gain, so until a timer is known to save, a route gets only a few looks that find nothing.
  * - Waiting. Timers also run between requests, and the server is stopped before a restart. A write at such a time is
- *   taken for a late save if some confirmed write had saved nothing. A server that has never saved a write, and that no
- *   rehearsal has tried, gets that stop in its first quiet spell.
+ *   taken for a late save if some confirmed write had saved nothing.
  *
  * Until it has learnt of a late save, a kill loses what the bare server would lose. The evidence for a stop must be strong,
  * because many servers write something as they end, and each stop logs their users out.
@@ -39,8 +38,6 @@ const ROUTES_MAX = 64
 /** Before a restart, timers run this far for a write that is still unsaved. */
 const LAST_DRAIN_MS = 15 * 60_000
 const IDLE_MS_MIN = 500
-/** A pause of this length is unlikely to lie within one upload or form. */
-const QUIET_MS = 30_000
 
 /** A request that the server has confirmed in this ledger. */
 interface Confirmed {
@@ -197,15 +194,6 @@ export class Staying {
     return world.findFirstTimer(idleMs) !== null
   }
 
-  /** True if only a stop can show whether the server would save what it holds. Any timer might still do so. */
-  get isDueForTrialStop(): boolean {
-    const habits = this.#learnt
-    const isKnown = (['at-once', 'timer', 'stop', 'tried'] as const).some((habit) => habits.has(habit))
-    const idleMs = (running.facts?.timems ?? 0) - this.#servedAtMs
-    if (!this.isWatching || !this.#holdsUnsaved || isKnown || idleMs < QUIET_MS) return false
-    return world.findFirstTimer(PROBE_MS) === null
-  }
-
   /** The server has written between two ledgers. */
   noteOverdue(): void {
     this.#notePause()
@@ -233,7 +221,7 @@ export class Staying {
     if (hasSaved) habits.savedAtMs = running.farewellMs
     // A write of the drain alone may be a background job. If it is a save, a look ahead can await it.
     if (hasSaved && habits.has('at-once') && (await findLaterSave()) === null) this.noteOverdue()
-    if (this.#holdsUnsaved) habits.add(hasSaved ? 'stop' : 'tried')
+    if (hasSaved && this.#holdsUnsaved) habits.add('stop')
     if (hasSaved) this.#holdsUnsaved = false
   }
 
@@ -271,7 +259,6 @@ export class Staying {
     if (wasQuiet && !(await this.late.terminate(server))) await this.late.refuse(server, STAYS_BUSY)
     const neverSavesAtOnce = this.hasUnsaved && !this.#learnt.has('at-once')
     if (neverSavesAtOnce && !habits.includes('timer') && (await findSave()) !== null) habits.push('stop')
-    else if (neverSavesAtOnce) habits.push('tried')
     await server.kill()
     return await retries.undoAtEnd({ kind: 'rehearsed', habits } satisfies Rehearsed, message)
   }

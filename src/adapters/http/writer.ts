@@ -186,14 +186,9 @@ export class LedgerServer {
 
   async endIdleLedger(ledgerHash: string): Promise<void> {
     await this.#times.beginUncharged(this.isOnTrial)
-    if (this.#server !== null && (this.#staying.isDueWhenIdle() || this.#staying.isDueForTrialStop)) {
+    if (this.#server !== null && this.#staying.isDueWhenIdle()) {
       const sinceNs = this.#restsSinceNs ?? 0n
       await this.#wake()
-      if (this.#staying.isDueForTrialStop) {
-        warnOfStop('it has saved no write yet, and only one stop shows whether it does so as it ends')
-        await this.#staying.stopForRestart(this.#server)
-        await this.#shutDown()
-      }
       if (this.#changes.findSince(sinceNs) !== null) this.#logs.advance(ledgerHash)
       return await this.#rest()
     }
