@@ -186,7 +186,11 @@ function wrap(owner: object, name: string, note: Note): void {
   Reflect.set(owner, name, new Proxy(original, { apply }))
 }
 
+let areWrapped = false
+
 export function wrapWritingCalls(): void {
+  if (areWrapped) return
+  areWrapped = true
   for (const [name, changesOf] of Object.entries(CALLS)) {
     const note = (watcher: OwnWrites, args: unknown[]): void => {
       for (const change of changesOf(args)) watcher.noteChange(change)
