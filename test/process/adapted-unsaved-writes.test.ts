@@ -53,6 +53,12 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
     expect(fileOf('data')).toBe('/file/one/file/two')
   })
 
+  it('has a short timer awaited after a GET that no read has tried', async () => {
+    const { ask, fileOf } = await open('', 'setTimeout(save, 1000)')
+    await ask('GET /redeem')
+    expect(fileOf('data')).toBe('/redeem')
+  })
+
   it('has a write refused that only an hourly timer would save, also after a page', async () => {
     const { ask } = await open('', 'setTimeout(save, 3600e3)')
     expect(await ask('POST /one')).toMatch(/^502 .*more than a minute later/)

@@ -45,6 +45,8 @@ interface Confirmed {
   /** False for a login or a GET, which may well have nothing to save. */
   isWrite: boolean
   isSaved: boolean
+  /** A GET that no read has tried. It only gets the few looks of its route, since most pages save nothing. */
+  isPage?: true
   message: typeof marks.current
 }
 
@@ -125,8 +127,8 @@ export class Staying {
     return !habits.has('at-once') && (habits.has('timer') || habits.has('stop'))
   }
 
-  #needsSave({ isWrite, isSaved }: Confirmed): boolean {
-    return !isSaved && (isWrite || this.#savesOnlyLate)
+  #needsSave({ isWrite, isSaved, isPage }: Confirmed): boolean {
+    return !isSaved && !isPage && (isWrite || this.#savesOnlyLate)
   }
 
   /** A new program may save in another way. */
@@ -151,13 +153,27 @@ export class Staying {
     this.#hasServed = true
     this.#servedAtMs = running.facts?.timems ?? 0
     this.#idleMs = IDLE_MS_MIN
-    if (!mustSave(request, this.options)) return
+    if (!mustSave(request, this.options)) return this.#notePage(routeOf(request))
     const isOfLogin = isLogin(request, response)
     const isWrite = !isOfLogin && !isMeantToRead(this.options.reads, request)
     const confirmed = { route: routeOf(request), isWrite, isSaved: isSaved(), message: marks.current }
     this.#confirmed.push(confirmed)
     if (isWrite && confirmed.isSaved) this.#learnt.add('at-once')
     else if (confirmed.isSaved) this.#notePause()
+  }
+
+  #notePage(route: string): void {
+    if (!this.isWatching || this.options.linger !== undefined || this.#looksOf(route) <= 0) return
+    this.#confirmed.push({ route, isWrite: false, isSaved: false, isPage: true, message: marks.current })
+  }
+
+  /** All routes beyond the limit count as one. */
+  #keyOf(route: string): string {
+    return this.#looks.has(route) || this.#looks.size < ROUTES_MAX ? route : ''
+  }
+
+  #looksOf(route: string): number {
+    return this.#looks.get(this.#keyOf(route)) ?? VAIN_LOOKS.first
   }
 
   /**
@@ -167,11 +183,11 @@ export class Staying {
    */
   async awaitSaves(server: WebServer, isNew: boolean): Promise<boolean> {
     const [confirmed, habits] = [this.#confirmed, this.#learnt]
-    const [first] = confirmed
-    if (first === undefined) return true
+    if (confirmed.length === 0) return true
+    const first = confirmed.find(({ isPage }) => !isPage)
     const { hasUnsaved } = this
-    if (this.isWatching && isNew && retries.areOffered && !habits.has('stop') && this.#findRehearsed() === undefined)
-      await this.#rehearse(server, first)
+    const mayRehearse = this.isWatching && isNew && retries.areOffered && !habits.has('stop')
+    if (mayRehearse && first !== undefined && this.#findRehearsed() === undefined) await this.#rehearse(server, first)
     if (this.isWatching && habits.has('stop') && confirmed.some((each) => this.#needsSave(each))) return false
     const hasSaved = (this.isWatching || this.options.linger !== undefined) && (await this.#lookAhead(server))
     if (hasUnsaved && !hasSaved && this.#isOffered) {
@@ -287,11 +303,10 @@ export class Staying {
   async #lookAhead(server: WebServer): Promise<boolean> {
     const [confirmed, habits, { linger }] = [this.#confirmed, this.#learnt, this.options]
     if (linger !== undefined) return await this.#saves(() => world.pass(linger))
-    // All further routes count as one.
-    const keyOf = (route: string) => (this.#looks.has(route) || this.#looks.size < ROUTES_MAX ? route : '')
-    const looksOf = (route: string) => this.#looks.get(keyOf(route)) ?? VAIN_LOOKS.first
-    const isAwaited = (each: Confirmed) => this.#savesOnlyLate || (habits.has('timer') && isUnsavedWrite(each))
-    const hopeful = confirmed.filter((each) => isAwaited(each) || looksOf(each.route) > 0)
+    const isAwaited = (each: Confirmed) =>
+      (this.#savesOnlyLate && !each.isPage) || (habits.has('timer') && isUnsavedWrite(each))
+    const hopeful = confirmed.filter((each) => isAwaited(each) || this.#looksOf(each.route) > 0)
+    const hasHopefulRequest = hopeful.some(({ isPage }) => !isPage)
     if (hopeful.length === 0 && !habits.has('timer')) return false
     if (world.findFirstTimer(habits.has('timer') ? DRAIN_MS : LOOK_MS) === null) return false
     const findSave = await this.late.watchSaves()
@@ -299,10 +314,10 @@ export class Staying {
     const hasUnsaved = hopeful.some((each) => this.#needsSave(each))
     await this.late.awaitRealTimers(server, async () => hasUnsaved && (await lacksSave()))
     world.runAhead(LOOK_MS, 'monotonic')
-    const looksFar = hasUnsaved ? habits.has('timer') : hopeful.length > 0 && habits.has('slow-timer')
+    const looksFar = hasUnsaved ? habits.has('timer') : hasHopefulRequest && habits.has('slow-timer')
     if (looksFar && (await lacksSave())) await this.#runUntilSaved(lacksSave, DRAIN_MS, LOOK_MS)
     let wallMs = 0
-    if (habits.has('wall-clock') && hopeful.length > 0) wallMs = WALL_MS
+    if (habits.has('wall-clock') && hasHopefulRequest) wallMs = WALL_MS
     else if (habits.has('timer') && hasUnsaved) wallMs = this.#pauseEndMs - (running.facts?.timems ?? 0)
     const waitedMs = await this.#waitUntilSaved(lacksSave, Math.min(wallMs, WALL_MS))
     await server.settle(this.options.timeout * 1000)
@@ -312,7 +327,7 @@ export class Staying {
       this.#notePause(waitedMs)
     }
     for (const route of new Set(hopeful.map(({ route }) => route)))
-      this.#looks.set(keyOf(route), hasSaved ? VAIN_LOOKS.later : looksOf(route) - 1)
+      this.#looks.set(this.#keyOf(route), hasSaved ? VAIN_LOOKS.later : this.#looksOf(route) - 1)
     return hasSaved
   }
 

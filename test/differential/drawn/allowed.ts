@@ -43,7 +43,7 @@ const countLines = (body: Buffer): number => body.reduce((sum, byte) => sum + Nu
 export const ALLOWED: Difference[] = [
   {
     bare: 'Sends more than about 6 MiB for a request that takes a ledger. Line ends and backslashes count twice.',
-    adapted: 'Status 502 or 503. The request has no effect.',
+    adapted: 'Status 502 or 503, except for a GET that writes nothing',
     async refuses({ method, isRead, isAgreed, rehearse }, status) {
       if (status !== 502 && status !== 503) return false
       const { body, writes } = await rehearse(method)
