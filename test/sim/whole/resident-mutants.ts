@@ -39,8 +39,8 @@ export const RESIDENT_MUTANTS: WholeMutant[] = [
   ),
   mutant(
     'the retry after a differing result keeps the memory',
-    'const retry = await',
-    'this.#runs.agreedRun = ledger.header.result.stateRoot\nconst retry = await',
+    'const retry = run',
+    'this.#runs.agreedRun = ledger.header.result.stateRoot\nconst retry = run',
     { ...RESIDENT, flaky: 1, flakyRate: 0.3 }
   ),
   mutant(
