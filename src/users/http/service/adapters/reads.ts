@@ -6,6 +6,7 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import { measureOutput, roomForAnswer } from '../../../../adapters/budget.ts'
+import { hasCredentials } from '../../../../adapters/http/credentials.ts'
 import { headerOf } from '../../../../adapters/http/headers.ts'
 import {
   AS_HEAD,
@@ -82,17 +83,21 @@ export async function read(parts: AdapterParts, call: Call, body: Buffer): Promi
   if (hasHeader(answer, DEFERRED)) {
     const deferred = defer(parts, call, given)
     const agreed = await unlessHalted(parts, deferred)
-    if (agreed !== null && agreed.kind !== 'error' && toResponse(agreed).status < 502)
-      return await send(exchange, agreed)
-    // A server for reads lacks the sessions. Its success is as good, as for a large download, but its refusal means nothing.
+    const status = agreed === null || agreed.kind === 'error' ? 502 : toResponse(agreed).status
+    // Only a read can let a GET stand in for a HEAD.
+    const lacksHead = exchange.method === 'HEAD' && WITHOUT_HEAD.includes(status)
+    if (status < 502 && !lacksHead) return await send(exchange, agreed)
     answer = await readFirst(route)
-    if (answer?.kind === 'error' || !isSuccess(toResponse(answer))) return await send(exchange, await deferred)
-    const page = toResponse(answer)
-    const headers = page.headers.filter(([name]) => name !== 'set-cookie')
-    const part = findPart(headers)
-    if (part !== null) return await sendParts(exchange, { ...page, headers }, part, readPart, parts.spooled)
-    if (readMarks(page).cause === 'state') return await send(exchange, await deferred)
-    return await sendResponse(exchange, { ...page, headers })
+    if (!lacksHead || hasCredentials(given)) {
+      // A server for reads lacks the sessions. Its success is as good, as for a large download, but its refusal means nothing.
+      if (answer?.kind === 'error' || !isSuccess(toResponse(answer))) return await send(exchange, await deferred)
+      const page = toResponse(answer)
+      const headers = page.headers.filter(([name]) => name !== 'set-cookie')
+      const part = findPart(headers)
+      if (part !== null) return await sendParts(exchange, { ...page, headers }, part, readPart, parts.spooled)
+      if (readMarks(page).cause === 'state') return await send(exchange, await deferred)
+      return await sendResponse(exchange, { ...page, headers })
+    }
   }
   if (answer?.kind === 'error') return await send(exchange, answer)
   const first = toResponse(answer)
