@@ -8,6 +8,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
+import { errorCodeOf, messageOf } from '../../base/util/thrown.ts'
 
 const STOPPED = /\[adapter\] Warning: the server .{1,60} loses its memory, because (.{1,400})\.$/m
 const RUNS = 'runs'
@@ -61,9 +62,9 @@ export class ServerRestarts {
     try {
       work()
     } catch (error) {
-      if (this.#hasWarned || (error as NodeJS.ErrnoException).code === 'ENOENT') return
+      if (this.#hasWarned || errorCodeOf(error) === 'ENOENT') return
       this.#hasWarned = true
-      this.log.warn(`the note of the server's restart cannot be kept: ${(error as Error).message}`)
+      this.log.warn(`the note of the server's restart cannot be kept: ${messageOf(error)}`)
     }
   }
 }
