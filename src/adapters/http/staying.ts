@@ -153,7 +153,10 @@ export class Staying {
     this.#hasServed = true
     this.#servedAtMs = running.facts?.timems ?? 0
     this.#idleMs = IDLE_MS_MIN
-    if (!mustSave(request, this.options)) return this.#notePage(routeOf(request))
+    if (!mustSave(request, this.options)) {
+      this.#notePage(routeOf(request))
+      return
+    }
     const isOfLogin = isLogin(request, response)
     const isWrite = !isOfLogin && !isMeantToRead(this.options.reads, request)
     const confirmed = { route: routeOf(request), isWrite, isSaved: isSaved(), message: marks.current }

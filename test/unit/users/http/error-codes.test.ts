@@ -109,7 +109,9 @@ it('the routes name the status of each error, except those for a wrong path, met
 })
 
 it('the description has exactly the headers that the routes read', () => {
-  const texts = sources.filter(({ name }) => /^(http\/(api\/|ranges)|events\/by-http|integrations\/(upload|spool))/.test(name))
+  const texts = sources.filter(({ name }) =>
+    /^(http\/(api\/|ranges)|events\/by-http|integrations\/(upload|spool))/.test(name)
+  )
   const used = texts.flatMap(({ text }) => text.match(/(?<=\bheader\(')[\w-]+/g) ?? [])
   const parameters = [...operations.flatMap((each) => each.parameters ?? []), ...Object.values(components.parameters)]
   const described = parameters.filter((each) => each.in === 'header').map(({ name }) => name.toLowerCase())
