@@ -201,11 +201,15 @@ it('refuses an export, a backup, a query and a dry run before they touch the res
 /** Gives `folders` a device of their own, with less free than a reserve. */
 function mount(folders: string[], { isPooled }: { isPooled: boolean }): void {
   vi.restoreAllMocks()
-  const { statSync } = fs
+  const { lstatSync, statSync } = fs
   const real = fs.statfsSync(disk)
   const unit = measureDisk(disk).totalBytes / real.blocks
   const isMounted = (path: fs.PathLike) => folders.some((folder) => String(path).startsWith(folder))
   vi.spyOn(fs, 'statSync').mockImplementation((path) => Object.assign(statSync(path), { dev: Number(isMounted(path)) }))
+  vi.spyOn(fs, 'lstatSync').mockImplementation((path, options) => {
+    const stats = lstatSync(path, options)
+    return stats && options?.bigint !== true ? Object.assign(stats, { dev: Number(isMounted(path)) }) : stats
+  })
   vi.spyOn(fs, 'statfsSync').mockImplementation((path) => ({
     ...real,
     blocks: 2 ** 40 / unit,
