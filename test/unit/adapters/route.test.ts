@@ -11,13 +11,16 @@ import { encodeSignedRead } from '../../../src/users/http/api/credentials.ts'
 import { idempotentSignerOf, parseRetryKey } from '../../../src/users/http/api/one-time.ts'
 import type { ApiNode } from '../../../src/users/http/api/types.ts'
 import type { Exchange } from '../../../src/users/http/exchange.ts'
+import type { AdapterParts } from '../../../src/users/http/service/adapters/messages.ts'
 import { vouchFor } from '../../../src/users/http/service/adapters/stand-ins.ts'
 import { createAdapterFallback } from '../../../src/users/http/service/adapters/web-adapter.ts'
+import { BUDGET } from '../../../src/users/http/service/adapters/writing-reads.ts'
 import type { HttpFallback } from '../../../src/users/http/types.ts'
 import { adapterParts } from '../../helpers/adapter-parts.ts'
 import { NOW_MS, startHttp } from '../users/http/helpers.ts'
 
 const networkId = 'a'.repeat(64)
+const ADDRESS = '203.0.113.1'
 const signer = new Signer(createKeyPair())
 const NODE = {
   networkId,
@@ -30,10 +33,11 @@ interface Call {
   body?: Uint8Array
   /** What the program answers, one after another. */
   answers?: string[]
+  parts?: Partial<AdapterParts>
 }
 
 /** Serves one exchange, and returns what reached the program and the caller. */
-async function call(line: string, { headers = {}, body = Buffer.of(), answers = ['HTTP 200'] }: Call = {}) {
+async function call(line: string, { headers = {}, body = Buffer.of(), answers = ['HTTP 200'], parts }: Call = {}) {
   const [method, path] = line.split(' ')
   const [given, sent]: [string[], unknown[]] = [[], []]
   const answer = (kind: string, message: Uint8Array) => {
@@ -50,6 +54,7 @@ async function call(line: string, { headers = {}, body = Buffer.of(), answers = 
   }
   const exchange = {
     ...{ method, path, query: '', request: { headers, rawHeaders: Object.entries(headers).flat() } },
+    address: ADDRESS,
     shares: { countUser: () => {} },
     header: (name: string) => headers[name],
     body: async () => body,
@@ -59,7 +64,8 @@ async function call(line: string, { headers = {}, body = Buffer.of(), answers = 
   await createAdapterFallback({
     ...adapterParts({ reads: ['/graphql'] }),
     node: NODE,
-    calls: calls as unknown as HttpCalls
+    calls: calls as unknown as HttpCalls,
+    ...parts
   })(exchange as unknown as Exchange)
   return { given, sent }
 }
@@ -221,6 +227,35 @@ describe('the route to the http adapter', () => {
     const headers = { ...signed(encodeSignedRead(networkId, 1, Buffer.from('REPORT /a\nmine'))), 'hp-expiry': '1' }
     expect((await call('REPORT /a', { headers, body: Buffer.from('mine') })).sent[0]).toBe(200)
     await expect(call('REPORT /a', { headers, body: Buffer.from('all') })).rejects.toMatchObject({ status: 401 })
+  })
+})
+
+describe('a read that the adapter defers', () => {
+  const DEFERRED = 'HTTP 405\nhp-adapter: writes\nhp-deferred: 1'
+  const node = { ...NODE, facts: () => ({ wireVersion: WIRE.newest, ledger: { seq: 1 } }) } as ApiNode
+
+  it.each([
+    ['GET', 'the response of the ledger', ['HTTP 401'], 401],
+    ['GET', "the server's own 503", ['HTTP 503', 'HTTP 200'], 503],
+    ['GET', 'the success of a read if the ledger has no response', ['HTTP 502', 'HTTP 200\nset-cookie: a=1'], 200],
+    ['GET', 'no refusal of a read', ['HTTP 502', 'HTTP 401'], 502],
+    ['GET', 'no page of a read that may have written', ['HTTP 502', 'HTTP 200\nhp-adapter: wrote state'], 502],
+    ['HEAD', 'the head of a GET if the server lacks HEAD', ['HTTP 501', 'HTTP 501', 'HTTP 200\n\npage'], 200],
+    ['HEAD', 'the 404 for what only a server for reads still has', ['HTTP 404', 'HTTP 200\nhp-length: 4'], 404]
+  ])('%s gets %s', async (method, _, answers, status) => {
+    const { sent } = await call(`${method} /a`, { answers: [DEFERRED, ...answers], parts: { node } })
+    expect(sent[0]).toBe(status)
+    expect(sent[1]).not.toHaveProperty('set-cookie')
+  })
+
+  it('is refused once its budget is spent, and is then not offered a ledger merely to spare a start', async () => {
+    const parts = { writing: adapterParts().writing, node, runsServer: () => true }
+    const offerOf = async () => /hp-may-defer: (\w+)/.exec((await call('GET /a', { parts })).given.join())?.[1]
+    expect(await offerOf()).toBe('running')
+    parts.writing.budgetOf(ADDRESS).borrow(2 * BUDGET.burst)
+    expect(await offerOf()).toBe('maybe')
+    const answers = [DEFERRED, 'HTTP 200\n\nplease log in']
+    await expect(call('GET /a', { answers, parts })).rejects.toMatchObject({ status: 429 })
   })
 })
 

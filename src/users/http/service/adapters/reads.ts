@@ -6,7 +6,6 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import { measureOutput, roomForAnswer } from '../../../../adapters/budget.ts'
-import { hasCredentials } from '../../../../adapters/http/credentials.ts'
 import { headerOf } from '../../../../adapters/http/headers.ts'
 import {
   AS_HEAD,
@@ -15,6 +14,7 @@ import {
   encodeResponse,
   FIRST_PART,
   findPart,
+  HEAD_LENGTH,
   type Header,
   type HttpRequest,
   type HttpResponse,
@@ -41,6 +41,8 @@ const READS_FOR_A_START = 8
 const START_PAUSE_MS = 100
 /** Many servers have no handler for HEAD, and answer with these. One that routes by method and path says 404. */
 const WITHOUT_HEAD = [404, 405, 501]
+/** The adapter's status for a response that is too large, or no valid one. */
+const NO_RESPONSE = 502
 /** A page that has written nothing is served as a read if no ledger closes in this time. */
 const CLOSE_MS = 5000
 /** Ends the keys that the node gives to reads. A repetition skips the read, which would see its first attempt's write. */
@@ -52,64 +54,80 @@ const SIGNED_ONLY =
 const TOO_MANY =
   'pages that take a ledger have been asked for too often from this address: wait as long as Retry-After says'
 
+type ReadPart = (cursor: string, own?: Header[]) => Promise<RequestAnswer | null>
+
 export async function read(parts: AdapterParts, call: Call, body: Buffer): Promise<void> {
   const { exchange, credentials, route } = call
-  const { node, calls } = parts
   const method = exchange.method === 'HEAD' ? 'GET' : exchange.method
-  if (credentials !== null) {
-    const line = `${method} ${targetOf(exchange)}`
-    const expiryText = exchange.header('hp-expiry')
-    const expiryMs = parseReadExpiry(expiryText, chooseTime(node, expiryText))
-    const signed = body.length === 0 ? Buffer.from(line) : Buffer.concat([Buffer.from(`${line}\n`), body])
-    const what = `the read "${line}"${body.length === 0 ? '' : ', a line end and the body'}`
-    checkSignature(credentials, encodeSignedRead(node.networkId, expiryMs, signed), what)
-    exchange.shares.countUser(exchange.address, credentials.user)
-  }
+  checkSigned(parts, call, method, body)
   const given = toRequest(call, method, body)
   if (call.key?.text.endsWith(KEY_END)) return await finishRead(parts, call, given, REPEATED)
-  const readPart = async (cursor: string, own = route): Promise<RequestAnswer | null> => {
-    const message = toMessage(given, [...own, [PART, cursor]])
+  const readPart: ReadPart = async (cursor, own = []) => {
+    const message = toMessage(given, [...route, ...own, [PART, cursor]])
     // The library takes one line end off a read.
     const input = Buffer.concat([message, Buffer.from('\n')])
     for (let count = 1; ; count++) {
-      const answer = readAnswerOf(Buffer.concat((await calls.read(exchange, input, credentials?.user)).outputs))
+      const answer = readAnswerOf(Buffer.concat((await parts.calls.read(exchange, input, credentials?.user)).outputs))
       if (count === READS_FOR_A_START || !hasHeader(answer, STARTING)) return answer
       await delay(START_PAUSE_MS)
     }
   }
-  const readFirst = (own: Header[]) =>
-    exchange.method === 'HEAD' ? readHead(readPart, own) : readPart(FIRST_PART, own)
-  let answer = await readFirst([...route, ...offerLedger(parts, call)])
-  if (hasHeader(answer, DEFERRED)) {
-    const deferred = defer(parts, call, given)
-    const agreed = await unlessHalted(parts, deferred)
-    const status = agreed === null || agreed.kind === 'error' ? 502 : toResponse(agreed).status
-    // Only a read can let a GET stand in for a HEAD.
-    const lacksHead = exchange.method === 'HEAD' && WITHOUT_HEAD.includes(status)
-    if (status < 502 && !lacksHead) return await send(exchange, agreed)
-    answer = await readFirst(route)
-    if (!lacksHead || hasCredentials(given)) {
-      // A server for reads lacks the sessions. Its success is as good, as for a large download, but its refusal means nothing.
-      if (answer?.kind === 'error' || !isSuccess(toResponse(answer))) return await send(exchange, await deferred)
-      const page = toResponse(answer)
-      const headers = page.headers.filter(([name]) => name !== 'set-cookie')
-      const part = findPart(headers)
-      if (part !== null) return await sendParts(exchange, { ...page, headers }, part, readPart, parts.spooled)
-      if (readMarks(page).cause === 'state') return await send(exchange, await deferred)
-      return await sendResponse(exchange, { ...page, headers })
-    }
-  }
+  const answer = await readFirst(call, readPart, offerLedger(parts, call))
+  if (hasHeader(answer, DEFERRED)) return await finishDeferred(parts, call, given, readPart)
   if (answer?.kind === 'error') return await send(exchange, answer)
   const first = toResponse(answer)
   const marks = readMarks(first)
   parts.writing.reportDropped(marks)
-  const part = findPart(first.headers)
-  if (part !== null) return await sendParts(exchange, first, part, readPart, parts.spooled)
-  if (marks.cause === null) return await sendResponse(exchange, first)
-  await finishRead(parts, call, given, first)
+  await (marks.cause === null ? sendPage(parts, call, first, readPart) : finishRead(parts, call, given, first))
+}
+
+function checkSigned({ node }: AdapterParts, { exchange, credentials }: Call, method: string, body: Buffer): void {
+  if (credentials === null) return
+  const line = `${method} ${targetOf(exchange)}`
+  const expiryText = exchange.header('hp-expiry')
+  const expiryMs = parseReadExpiry(expiryText, chooseTime(node, expiryText))
+  const signed = body.length === 0 ? Buffer.from(line) : Buffer.concat([Buffer.from(`${line}\n`), body])
+  const what = `the read "${line}"${body.length === 0 ? '' : ', a line end and the body'}`
+  checkSignature(credentials, encodeSignedRead(node.networkId, expiryMs, signed), what)
+  exchange.shares.countUser(exchange.address, credentials.user)
+}
+
+function sendPage({ spooled }: AdapterParts, { exchange }: Call, page: HttpResponse, readPart: ReadPart) {
+  const part = findPart(page.headers)
+  return part === null ? sendResponse(exchange, page) : sendParts(exchange, page, part, readPart, spooled)
+}
+
+/**
+ * Serves a read that the adapter has left to the server for ledgers. A server for reads lacks that one's memory, so it is
+ * asked only where no ledger can answer, as for a large download or in a halted network. Even then only its success counts.
+ */
+async function finishDeferred(parts: AdapterParts, call: Call, given: HttpRequest, readPart: ReadPart): Promise<void> {
+  const { exchange } = call
+  const budget = parts.writing.budgetOf(exchange.address)
+  if (budget.left <= 0) throw tooMany(budget)
+  budget.borrow(BUDGET.perRequest + encodeRequest(given).length)
+  const running = submitRead(parts, call, given.body)
+  running.then(
+    (answer) => budget.borrow(answer?.payload.length ?? 0),
+    (error: unknown) => budget.borrow(isVoid(error) ? BUDGET.perVoid : 0)
+  )
+  const agreed = await unlessHalted(parts, running)
+  const status = agreed === null || agreed.kind === 'error' ? NO_RESPONSE : toResponse(agreed).status
+  const lacksHead = exchange.method === 'HEAD' && WITHOUT_HEAD.includes(status)
+  if (status !== NO_RESPONSE && !lacksHead) return await send(exchange, agreed)
+  const answer = await readFirst(call, readPart)
+  const page = answer?.kind === 'error' ? null : toResponse(answer)
+  // If this server answers HEAD itself, the other one has meant its refusal.
+  const isContradicted = lacksHead && page !== null && headerOf(page.headers, HEAD_LENGTH) !== undefined
+  if (page === null || !isSuccess(page) || readMarks(page).cause === 'state' || isContradicted)
+    return await send(exchange, await running)
+  await sendPage(parts, call, { ...page, headers: page.headers.filter(([name]) => name !== 'set-cookie') }, readPart)
 }
 
 const isSuccess = ({ status }: HttpResponse): boolean => status < 300 || status === 304
+
+const tooMany = ({ debtMs }: { debtMs: number }): HttpError =>
+  new HttpError(429, 'too_many', TOO_MANY, { retryAfterMs: debtMs + 1000 })
 
 const isSignedOnly = ({ node }: AdapterParts, { exchange }: Call): boolean =>
   node.facts().signedOnly && exchange.integration === undefined && !node.invitesOneTimeUsers()
@@ -117,8 +135,10 @@ const isSignedOnly = ({ node }: AdapterParts, { exchange }: Call): boolean =>
 function offerLedger(parts: AdapterParts, call: Call): Header[] {
   const isPossible = call.credentials === null && parts.node.facts().wireVersion >= WIRE.stayingServers
   if (!isPossible || isSignedOnly(parts, call)) return []
-  // A HEAD needs the server for reads, where a GET can stand in for it.
-  const sparesStart = call.exchange.method !== 'HEAD' && parts.runsServer?.() === true
+  // A HEAD needs the server for reads, where a GET can stand in for it. To spare a start is not worth a refusal.
+  const { method, address } = call.exchange
+  const sparesStart =
+    method !== 'HEAD' && parts.runsServer?.() && parts.writing.budgetOf(address).left > BUDGET.reserved
   return [[MAY_DEFER, sparesStart ? 'running' : 'maybe']]
 }
 
@@ -126,20 +146,6 @@ function offerLedger(parts: AdapterParts, call: Call): Header[] {
 function submitRead(parts: AdapterParts, call: Call, body: Buffer): Promise<RequestAnswer | null> {
   const key = parseRetryKey(createRetryKey(parts.node.now(), false).text + KEY_END)
   return request(parts, call, body, { key, account: `reads of ${call.exchange.address}` })
-}
-
-async function defer(parts: AdapterParts, call: Call, given: HttpRequest): Promise<RequestAnswer | null> {
-  const budget = parts.writing.budgetOf(call.exchange.address)
-  if (budget.left <= 0) throw new HttpError(429, 'too_many', TOO_MANY, { retryAfterMs: budget.debtMs + 1000 })
-  budget.borrow(BUDGET.perRequest + encodeRequest(given).length)
-  try {
-    const answer = await submitRead(parts, call, given.body)
-    budget.borrow(answer?.payload.length ?? 0)
-    return answer
-  } catch (error) {
-    if (isVoid(error)) budget.borrow(BUDGET.perVoid)
-    throw error
-  }
 }
 
 /** Returns null if the request fails, or if no ledger closes for some seconds. */
@@ -153,12 +159,13 @@ async function unlessHalted({ node }: AdapterParts, running: Promise<RequestAnsw
 }
 
 /** If the server has no handler for HEAD, its GET stands in, as monitors need. A GET that writes must not. */
-async function readHead(readPart: (cursor: string, own: Header[]) => Promise<RequestAnswer | null>, route: Header[]) {
-  const head = await readPart(FIRST_PART, [...route, AS_HEAD])
+async function readFirst({ exchange }: Call, readPart: ReadPart, offer: Header[] = []) {
+  if (exchange.method !== 'HEAD') return await readPart(FIRST_PART, offer)
+  const head = await readPart(FIRST_PART, [...offer, AS_HEAD])
   if (head?.kind === 'error') return head
   const response = toResponse(head)
   if (!WITHOUT_HEAD.includes(response.status) || readMarks(response).cause !== null) return head
-  const page = await readPart(FIRST_PART, route)
+  const page = await readPart(FIRST_PART)
   if (page?.kind === 'error') return head
   const ofGet = toResponse(page)
   // A path that takes only HEAD, such as that of a resumable upload, means its 404.
@@ -188,7 +195,7 @@ async function finishRead(parts: AdapterParts, call: Call, given: HttpRequest, f
   const explain = (text: string) => (marks.isUntried ? text : `${text}. ${describeWrites(marks.written)}`)
   if (action === 'refuse signed') throw new HttpError(405, 'wrong_method', explain(SIGNED_WRITE))
   if (action === 'refuse unsigned') throw new HttpError(403, 'signed_only', explain(SIGNED_ONLY))
-  if (action === 'refuse many') throw new HttpError(429, 'too_many', TOO_MANY, { retryAfterMs: budget.debtMs + 1000 })
+  if (action === 'refuse many') throw tooMany(budget)
   // A mere cookie must not take from what is kept for writes, however large its page is.
   const charge = (bytes: number) =>
     budget.borrow(Math.min(weight * bytes, action === 'ledger' ? Infinity : Math.max(0, budget.left - BUDGET.reserved)))
