@@ -68,6 +68,24 @@ describe('a server with no options', skipFor(findTracingLack()), () => {
     expect(existsSync(join(dir, 'state/.hp-saves'))).toBe(false)
   })
 
+  it('answers the pages that make a token itself, and leaves those with a duration or a fixed id to a read', async () => {
+    const setup = `const tokens = new Set()
+      const make = () => { const token = crypto.randomUUID(); tokens.add(token); return token }
+      const pages = {
+        '/body': () => '<input name="csrf" value="' + make() + '">',
+        '/header': (response) => void response.setHeader('x-csrf-token', make()),
+        '/redirect': (response) => void response.writeHead(302, { location: '/start;id=' + make() }),
+        '/timed': () => 'abcdef0123456789 took ' + performance.now() + ' ms at ' + process.hrtime.bigint(),
+        '/traced': (response) => response.setHeader('x-trace', make()) && 'abcdef0123456789',
+        '/shuffled': () => (++count % 2 ? 'first-long-name second-long-name' : 'second-long-name first-long-name')
+      }`
+    const { ask, read } = await open(setup, 'pages[url] ? pages[url](response) : tokens.has(url.slice(1))')
+    for (const path of ['/body', '/header', '/redirect', '/body']) expect(await read(page(path))).toContain(DEFERRED)
+    for (const path of ['/timed', '/traced', '/shuffled']) expect(await read(page(path))).toMatch(/^HTTP 200/)
+    const [form] = await ask('GET /body')
+    expect(await ask(`POST /${form?.split('"')[3]}`)).toEqual(['200 true'])
+  })
+
   it('is stopped for a save on SIGTERM, keeps what a GET changes, and says so', async () => {
     const setup = `count = fs.existsSync('count') ? Number(fs.readFileSync('count')) : 0
       process.on('SIGTERM', () => { fs.writeFileSync('count', String(count)); process.exit() })`

@@ -31,6 +31,7 @@ import {
   WRITES
 } from './message.ts'
 import { ReadServer } from './reader.ts'
+import { RepeatedReads } from './repeated-reads.ts'
 import { ownResponse, refuse } from './responses.ts'
 import { SaveHabits } from './save-habits.ts'
 import { LedgerServer } from './writer.ts'
@@ -64,6 +65,7 @@ export class HttpAdapter {
   readonly #folder = makePrivateFolder()
   readonly #writer: LedgerServer
   readonly #reader: ReadServer
+  readonly #repeated = new RepeatedReads()
   #budget: LedgerBudget | null = null
   #pagesWithoutReader = 0
 
@@ -94,7 +96,7 @@ export class HttpAdapter {
 
   async #serve(message: Message, ledger: Pick<Ledger, 'time' | 'hash' | 'unl'>, upload: StoredBody | undefined) {
     const { user, readOnly } = message
-    const { reads, writes, requests, verbatim } = this.#options
+    const { requests, verbatim } = this.#options
     // A ledger's hash is no version: reads get it with the state before its execution, and then with the one after.
     const version = running.facts?.state ?? ledger.hash
     if (readOnly) this.#reader.noteState(version, running.facts?.changed)
@@ -114,18 +116,7 @@ export class HttpAdapter {
         headers: headersForServer(given.headers, [...callerHeaders(given.headers, ledger.unl), ...agreed], verbatim)
       }
     }
-    if (readOnly && !isMeantToRead(reads, given))
-      return toAnswer(
-        ownResponse(405, 'a read cannot change the state: send a request', ['allow', SAFE_METHODS.join(', ')])
-      )
-    if (readOnly && isWritingPath(writes, given.target))
-      return toAnswer(ownResponse(405, 'this path changes the state, which a read cannot: send a request', WRITES))
-    if (readOnly && this.#defers(given))
-      return toAnswer(ownResponse(405, 'the server for ledgers answers this: send a request', WRITES, DEFERRED))
-    if (readOnly)
-      return toAnswer(
-        await this.#reader.serve(requestWith(['hp-readonly', '1']), version, headerOf(given.headers, PART))
-      )
+    if (readOnly) return toAnswer(await this.#read(given, requestWith(['hp-readonly', '1']), version))
     this.#budget ??= new LedgerBudget(requests)
     const refusal = this.#budget.admit(user)
     if (refusal !== null) return toAnswer(refuse(503, refusal, ['retry-after', '1']))
@@ -137,11 +128,22 @@ export class HttpAdapter {
     return toAnswer(response)
   }
 
+  /** @param request is `given` as the server gets it */
+  async #read(given: HttpRequest, request: HttpRequest, version: string): Promise<Buffer> {
+    const { reads, writes, shutdown, keepreader } = this.#options
+    if (!isMeantToRead(reads, given))
+      return ownResponse(405, 'a read cannot change the state: send a request', ['allow', SAFE_METHODS.join(', ')])
+    if (isWritingPath(writes, given.target))
+      return ownResponse(405, 'this path changes the state, which a read cannot: send a request', WRITES)
+    const read = () => this.#reader.serve(request, version, headerOf(given.headers, PART))
+    const offer = headerOf(given.headers, MAY_DEFER)
+    if (offer === undefined || shutdown || keepreader || isExceptedPath(writes, given.target)) return await read()
+    const response = this.#defers(given, offer) ? null : await this.#repeated.serve(read)
+    return response ?? ownResponse(405, 'the server for ledgers answers this: send a request', WRITES, DEFERRED)
+  }
+
   /** True for a read that may depend on the memory of the server for ledgers, or would have to wait for a start. */
-  #defers(read: HttpRequest): boolean {
-    const { shutdown, keepreader, writes } = this.#options
-    const offer = headerOf(read.headers, MAY_DEFER)
-    if (offer === undefined || shutdown || keepreader || isExceptedPath(writes, read.target)) return false
+  #defers(read: HttpRequest, offer: string): boolean {
     if (hasCredentials(read) || SaveHabits.read(agreedStateDir ?? 'state').has('memory')) return true
     if (this.#reader.isCurrent) this.#pagesWithoutReader = 0
     else if (offer === 'running') return ++this.#pagesWithoutReader < PAGES_FOR_A_START

@@ -17,8 +17,10 @@ const DELETION = /;\s*(max-age=(0|-\d+)\s*(;|$)|expires=[^;]*19[67]\d)/i
 const valuesOf = (headers: Header[], wanted: string): string[] =>
   headers.flatMap(([name, value]) => (name === wanted ? value : []))
 
+export const isCredentialHeader = (name: string): boolean => CREDENTIAL_HEADER.test(name)
+
 export function hasCredentials({ headers, target }: HttpRequest): boolean {
-  return headers.some(([name]) => CREDENTIAL_HEADER.test(name)) || CREDENTIAL_FIELD.test(target)
+  return headers.some(([name]) => isCredentialHeader(name)) || CREDENTIAL_FIELD.test(target)
 }
 
 /** True if the response sets an id in a cookie that the caller has not sent. */
