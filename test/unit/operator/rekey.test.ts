@@ -1,8 +1,9 @@
+import { existsSync } from 'node:fs'
 import { cp, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { networkIdOf } from '../../../src/base/codec/index.ts'
-import { contractPaths, createContractDir, loadConfig } from '../../../src/config/index.ts'
+import { contractPaths, createContractDir, loadConfig, replaceKey } from '../../../src/config/index.ts'
 import { Journal, openJournalFile } from '../../../src/engine/replication/driver/journal.ts'
 import { noteJournal } from '../../../src/engine/replication/driver/journal-note.ts'
 import { withLedgerStore } from '../../../src/engine/replication/stopped.ts'
@@ -49,6 +50,20 @@ it('the old key does not pass for new when its hp.cfg is put back', async () => 
   await expect(startsWithLoss()).rejects.toThrow(/belongs to another key/)
   await rm(journal)
   expect(await startsWithLoss()).toBe(true)
+})
+
+it('leaves no rescued copy of the old key, and spares that of any other key', async () => {
+  const { cfg, hist, config } = contractPaths(dir)
+  const [only, ...copies] = [
+    join(cfg, 'rescued-1-hp.cfg'),
+    join(cfg, 'rescued-2-hp.cfg'),
+    join(hist, 'rescued-3-hp.cfg')
+  ]
+  await cp(config, only)
+  await replaceKey(dir)
+  for (const copy of copies) await cp(config, copy)
+  await rekeyContractDir(dir)
+  expect([only, ...copies].filter(existsSync)).toEqual([only])
 })
 
 it('a key with which a node has run is never new again', async () => {
