@@ -101,7 +101,7 @@ const prototypeKeys = {
     max: INT32_MAX,
     fallback: DEFAULT_USER_LIMITS.messagesPerMinute,
     unit: 'a number of messages',
-    doc: 'Maximum messages per minute from one user. The node slows down a user who sends more. 0 means no limit.'
+    doc: 'Maximum messages per minute from one user. Requests that share a signature count as one. The node slows down a user who sends more. 0 means no limit.'
   })
 }
 

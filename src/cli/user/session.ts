@@ -117,8 +117,6 @@ export class UserSession {
   #failure: Error | null = null
   /** The node's rate limit, or null until the node has announced it. */
   #rate: TokenBucket | null = null
-  /** Says what that limit is, until it has been shown. */
-  #rateNote: string | null = null
   readonly #signedOutputs = new RawOutputs((output) => this.#output(output))
   readonly #changes = new Changes()
   /** The client's outputs and notices, and the same events for signed lines. */
@@ -211,9 +209,9 @@ export class UserSession {
   async waitForTurn(timeoutMs: number): Promise<void> {
     const most = this.#isSeries ? OPEN_MAX.inSeries : OPEN_MAX.inputs
     await this.#waitWhile(() => this.#open.size >= most || this.#openBytes > OPEN_MAX.bytes, timeoutMs)
+    // The client itself keeps the batches of a series to the rate.
+    if (this.#isSeries) return
     while (this.#failure === null && this.#rate?.take() === false) {
-      if (this.#isSeries && this.#rateNote !== null) this.show({ kind: 'notice', text: this.#rateNote, bytes: 0 })
-      this.#rateNote = null
       await this.#changes.next(performance.now() + TURN_MS)
     }
   }
@@ -345,7 +343,6 @@ export class UserSession {
       // A rate of zero would block the session forever. The lines are sent instead, and the node refuses them.
       if (perMinute >= 1 && left >= 0) {
         this.#rate = new TokenBucket((perMinute * RATE_SHARE) / 60, Math.max(1, left - perMinute * LATE_SHARE))
-        this.#rateNote = `this node takes only ${perMinute} lines a minute from one user: its operator can raise pubmaxcpm`
       }
     } else if (this.#isSeries && LOST_LEDGER.includes(notice.notice)) {
       // The series repeats the lines in smaller batches, and the bad line's answer will say what has happened.

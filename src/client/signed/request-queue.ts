@@ -54,6 +54,8 @@ export class RequestQueue {
   #callers: Sender[] = []
   #first = 0
   #rate: TokenBucket | null = null
+  /** A node of 0.13 counts each request of a batch. */
+  #isRatePerBatch = false
   #turnMs = 0
   #pacedMs = 0
   #pacedSinceMs: number | null = null
@@ -90,6 +92,7 @@ export class RequestQueue {
     const left = typeof notice?.left === 'number' ? notice.left : Number.NaN
     this.#rate = perMinute >= 1 && left >= 0 ? new TokenBucket((perMinute * RATE_SHARE) / 60, perMinute) : null
     this.#rate?.take(Math.max(0, perMinute - left))
+    this.#isRatePerBatch = notice?.perBatch === true
     this.#turnMs = 60_000 / perMinute
   }
 
@@ -126,7 +129,8 @@ export class RequestQueue {
   takeBatch(terms: Terms, window: number): Sender[] {
     const taken = [this.shift()]
     const { payload, isRaw, lifeMs, wantsReceipt, onTicket, isInSeries } = (taken[0] as Sender).request
-    const most = isRaw || onTicket !== undefined ? 1 : Math.min(terms.batchMessages, window, this.#rate?.left ?? window)
+    const allowed = this.#rate === null || this.#isRatePerBatch ? window : this.#rate.left
+    const most = isRaw || onTicket !== undefined ? 1 : Math.min(terms.batchMessages, window, allowed)
     let room = Math.min(terms.batchBytes, isInSeries ? SERIES_BYTES : SHARED_BYTES) - batchBytesOf(payload)
     while (taken.length < most) {
       const next = this.head?.request
@@ -136,7 +140,7 @@ export class RequestQueue {
       if (room < 0) break
       taken.push(this.shift())
     }
-    this.#rate?.take(taken.length)
+    this.#rate?.take(this.#isRatePerBatch ? 1 : taken.length)
     return taken
   }
 }

@@ -66,15 +66,15 @@ export class HttpShares {
     this.#known.touch(name, () => true)
   }
 
-  /** Charges the messages to the account's rate, and occupies one of its concurrency slots while `work` runs. */
-  async withPlace<T>(account: string, messages: number, work: () => Promise<T>): Promise<T> {
+  /** Charges a message to the account's rate, and occupies one of its concurrency slots while `work` runs. */
+  async withPlace<T>(account: string, work: () => Promise<T>): Promise<T> {
     const { connectionsPerUser, messagesPerMinute } = this.#limits
     const who = 'one user, or the unsigned callers of one address,'
     if (this.#waiting.of(account) >= connectionsPerUser)
       throw tooMany(
         `${who} may have ${connectionsPerUser} unanswered requests (pubmaxuserconns): wait for answers, or send many messages in one signed batch`
       )
-    const waitMs = this.#shared.pacer.take(account, messages)
+    const waitMs = this.#shared.pacer.take(account)
     if (waitMs > 0)
       throw tooMany(
         `${who} may send ${messagesPerMinute} messages a minute (pubmaxcpm): wait as long as Retry-After says`,

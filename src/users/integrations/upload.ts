@@ -56,7 +56,7 @@ export function createUploadRoute(parts: Parts): HttpRoute {
         throw new HttpError(413, 'too_large', `a message may have at most ${most} bytes at this node: send less`)
       const key = chooseKey(exchange.header('idempotency-key'), parts.node.now())
       exchange.setHeader('Idempotency-Key', key.text)
-      await exchange.shares.withPlace(integration.publicKey, 1, () =>
+      await exchange.shares.withPlace(integration.publicKey, () =>
         withFileBody(exchange, parts.spool, (body) =>
           new Upload(parts, exchange, integration, { ...offer, ...body }).run(key)
         )

@@ -15,6 +15,9 @@ const LOG_EVERY_MS = 60_000
  * A message beyond the rate is accepted, and puts the user's token bucket into debt. The connection is then paused
  * until the bucket has refilled. A user can exceed the rate only by the one or two messages that each connection has
  * already parsed.
+ *
+ * A signed batch is one message. Counting its requests would hold back only honest users, since keys cost nothing.
+ * The work of requests is bounded where they wait for a ledger.
  */
 export class InputPacer {
   readonly raised: RaisedLimits
@@ -40,15 +43,13 @@ export class InputPacer {
   }
 
   /**
-   * For HTTP callers, who cannot be paused. Charges `count` messages and returns 0, or charges nothing and returns the
-   * time to wait.
+   * For HTTP callers, who cannot be paused. Charges a message and returns 0, or charges nothing and returns the time to
+   * wait.
    */
-  take(account: string, count: number): number {
+  take(account: string): number {
     if (this.#rates.leftOf(account) === 0) return this.#rates.debtMsOf(account) + 60_000 / this.#perMinute
-    for (let left = count; left > 0; left--) {
-      this.raised.noteCounted(account)
-      this.#rates.borrow(account)
-    }
+    this.raised.noteCounted(account)
+    this.#rates.borrow(account)
     return 0
   }
 

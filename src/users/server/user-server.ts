@@ -333,7 +333,7 @@ export class UserServer {
     connection.proof = proof
     if (this.#held.has(user)) connection.hold()
     if (this.#table.add(user, session)) this.#options.onUsersChanged?.()
-    session.protocol.sendNotice({ notice: 'input_rate', ...this.#pacer.enter(connection, user) })
+    session.protocol.sendNotice({ notice: 'input_rate', perBatch: true, ...this.#pacer.enter(connection, user) })
     if (this.#lasting !== null) session.protocol.sendNotice(this.#lasting)
     return true
   }

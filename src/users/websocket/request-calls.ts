@@ -1,7 +1,6 @@
 /**
- * The WebSocket call that submits a batch of signed requests. It decodes the call, charges each request to the user's
- * rate, hands the batch to the node's `Requests` service, and encodes the outcome. See protocols/users.md, "Signed
- * requests".
+ * The WebSocket call that submits a batch of signed requests. It decodes the call, hands the batch to the node's
+ * `Requests` service, and encodes the outcome. See protocols/users.md, "Signed requests".
  */
 import { CodecError } from '../../base/codec/error.ts'
 import { REQUEST_BATCH, scanRequestBatch } from '../../base/codec/request-batch.ts'
@@ -30,7 +29,6 @@ export interface RequestTerms {
   /** The largest input, and the largest WebSocket message. */
   inputBytes: number
   messageBytes: number
-  messagesPerMinute: number
   /** How many requests this user, or else a new one, should sign together. */
   fits(user?: PublicKey): number
 }
@@ -47,7 +45,7 @@ export class RequestCalls implements CallService {
   }
 
   describe() {
-    const { networkId, timeMs, signedOnly, inputBytes, messageBytes, messagesPerMinute, fits } = this.terms()
+    const { networkId, timeMs, signedOnly, inputBytes, messageBytes, fits } = this.terms()
     return {
       network: networkId,
       timeMs,
@@ -55,16 +53,14 @@ export class RequestCalls implements CallService {
       takesRequests: true,
       signedOnly,
       batchBytes: Math.max(0, Math.min(inputBytes, messageBytes - CALL_OVERHEAD_BYTES)),
-      // A batch is accepted before the rate limit applies, so a larger one would let a new key exceed a whole minute's
-      // allowance.
-      batchMessages: Math.min(REQUEST_BATCH.messages, messagesPerMinute),
+      batchMessages: REQUEST_BATCH.messages,
       fits: fits()
     }
   }
 
   serve(call: Call, body: Buffer): void {
-    const problem = this.#count(call, body)
-    if (problem !== null) return void this.#reply(call, { status: 'refused', ...problem })
+    const problem = findProblem(body)
+    if (problem !== null) return void this.#reply(call, { status: 'refused', code: 'malformed', reason: problem })
     // A view of a small body would keep the socket's whole buffer alive.
     const isSmall = 2 * body.length < body.buffer.byteLength
     const own = isSmall ? new Uint8Array(body) : new Uint8Array(body.buffer, body.byteOffset, body.length)
@@ -83,25 +79,6 @@ export class RequestCalls implements CallService {
     void this.requests.submit(submission).then((outcome) => this.#reply(call, outcome, wantsAdvice))
   }
 
-  /** Counts each request against the user's rate. Returns what is wrong with the call, if anything. */
-  #count(call: Call, body: Buffer): { code: string; reason: string } | null {
-    const flags = body[0] ?? 0
-    if (flags > WANTS_RECEIPTS + NAMES_USER + WANTS_ADVICE)
-      return { code: 'malformed', reason: `the flags ${flags} of a call are not known` }
-    let count: number
-    try {
-      count = scanRequestBatch(body.subarray(BATCH_AT, endOfBatch(body))).count
-    } catch (error) {
-      if (!(error instanceof CodecError)) throw error
-      return { code: 'malformed', reason: error.message }
-    }
-    const most = this.terms().messagesPerMinute
-    if (count > most) return { code: 'too_large', reason: `a batch may have at most ${most} requests at this node` }
-    // The call itself has been counted.
-    for (let counted = 1; counted < count; counted++) call.link.count()
-    return null
-  }
-
   #reply(call: Call, outcome: Outcome, wantsAdvice = false): void {
     // Answers may be large, and a connection that has closed may have had many calls open.
     if (call.signal.aborted) return
@@ -111,6 +88,18 @@ export class RequestCalls implements CallService {
     }
     const { code, reason, ...details } = outcome
     call.refuse(code, reason, { ...details, nonceThatRan: undefined, timeMs: this.terms().timeMs })
+  }
+}
+
+function findProblem(body: Buffer): string | null {
+  const flags = body[0] ?? 0
+  if (flags > WANTS_RECEIPTS + NAMES_USER + WANTS_ADVICE) return `the flags ${flags} of a call are not known`
+  try {
+    scanRequestBatch(body.subarray(BATCH_AT, endOfBatch(body)))
+    return null
+  } catch (error) {
+    if (!(error instanceof CodecError)) throw error
+    return error.message
   }
 }
 

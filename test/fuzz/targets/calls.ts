@@ -29,7 +29,7 @@ const USER = USERS[0] as string
 const MESSAGES = ['add 5', 'no'].map(utf8)
 const SOCKET = { send: () => {} } as unknown as WebSocketLike
 const TERMS = { networkId: NETWORK_ID, timeMs: 1, signedOnly: false }
-const LIMITS = { inputBytes: 4096, messageBytes: 4096, messagesPerMinute: 8 }
+const LIMITS = { inputBytes: 4096, messageBytes: 4096 }
 
 function openCalls(link: Partial<ProtocolLink>, submit: (submission: Submission) => void): OpenCalls {
   const requests = { submit: (submission: Submission) => new Promise<never>(() => submit(submission)) }

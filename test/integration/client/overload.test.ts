@@ -54,7 +54,9 @@ describe("calls that the client holds back for the node's rate", () => {
     onTestFinished(() => void vi.useRealTimers())
     const client = await connect([await new PaperNodes().start(carry, { messagesPerMinute: 30 })])
     let isOver = false
-    const results = Promise.all(numbers(count).map((text) => client.request(text, options).catch((error) => error)))
+    // With `onTicket`, each request has a batch of its own.
+    const call = (text: string) => client.request(text, { ...options, onTicket: () => {} }).catch((error) => error)
+    const results = Promise.all(numbers(count).map(call))
     void results.then(() => client.close()).then(() => (isOver = true))
     while (!isOver) {
       for (let turn = 0; turn < 20; turn++) await nextTurn()

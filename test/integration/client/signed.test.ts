@@ -151,12 +151,12 @@ describe('signed requests', () => {
     const client = await connect([node], { sign: true })
     await expect(client.request('x'.repeat(23))).rejects.toThrow(/23 bytes, and this node takes at most 22/)
     const waiting = new AbortController()
-    const calls = ['x'.repeat(22), 'a', 'b', 'c'].map((text) =>
+    const calls = ['x'.repeat(22), 'a', 'b', 'y'.repeat(22), 'c'].map((text) =>
       codeOf(client.request(text, { signal: waiting.signal }))
     )
-    await Promise.all(calls.slice(0, 3))
+    await Promise.all(calls.slice(0, 4))
     waiting.abort()
-    expect(nodes.executed).toEqual([['x'.repeat(22)], ['a', 'b']])
+    expect(nodes.executed).toEqual([['x'.repeat(22)], ['a', 'b'], ['y'.repeat(22)]])
   })
 })
 

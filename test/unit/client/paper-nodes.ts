@@ -10,6 +10,7 @@ import { createPrototypeProtocol, RequestCalls, type RequestTerms, TimeCalls } f
 import { LedgerProofs } from '../../../src/users/requests/service/ledger-proofs.ts'
 import { pathsOf } from '../../../src/users/requests/service/request-service.ts'
 import type { Answered, Outcome, Submission } from '../../../src/users/requests/types.ts'
+import { FormCalls } from '../../../src/users/websocket/form-calls.ts'
 import { startServer, type TestServer } from '../users/helpers.ts'
 import { PaperNetwork, type Ran, shout } from '../users/requests/rig.ts'
 
@@ -53,7 +54,7 @@ export class PaperNodes {
 
   async start(
     carry: Carry = this.run,
-    terms: Partial<RequestTerms> = {},
+    terms: Partial<RequestTerms> & { messagesPerMinute?: number } = {},
     proveTime?: () => Promise<TimeProof | null>
   ): Promise<TestServer & { got: Submission[] }> {
     const got: Submission[] = []
@@ -64,7 +65,8 @@ export class PaperNodes {
     const limits = { messageBytes: 65_536, messagesPerMinute: terms.messagesPerMinute ?? 100_000 }
     const usual = { networkId: this.network.id, signedOnly: false, inputBytes: 65_536, ...limits }
     const calls = new RequestCalls({ submit }, () => ({ ...usual, fits: () => 1024, timeMs: Date.now(), ...terms }))
-    const services = proveTime === undefined ? [calls] : [calls, new TimeCalls(proveTime)]
+    const form = new FormCalls(async () => ({ frames: true, lineEnds: false }))
+    const services = proveTime === undefined ? [calls, form] : [calls, form, new TimeCalls(proveTime)]
     const node = await startServer({ limits, protocol: createPrototypeProtocol(undefined, services) })
     onTestFinished(() => node.server.stop())
     return { ...node, got }

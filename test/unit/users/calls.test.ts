@@ -9,7 +9,7 @@ import { CALLS_PER_CONNECTION, OpenCalls } from '../../../src/users/websocket/ca
 const TAG = 'c4'.repeat(16)
 const NETWORK = '0f'.repeat(32)
 const TERMS = { networkId: NETWORK, timeMs: 9, signedOnly: false }
-const LIMITS = { inputBytes: 1000, messageBytes: 1000, messagesPerMinute: 3 }
+const LIMITS = { inputBytes: 1000, messageBytes: 1000 }
 
 function batchOf(count: number): string {
   const messages = Array.from({ length: count }, () => Uint8Array.of(1))
@@ -30,25 +30,25 @@ function connect(outcome?: Outcome) {
   return { link, sent, got, closing, calls, call, refusals }
 }
 
-it('answers a batch in the bytes of the protocol, and counts each of its requests', async () => {
+it('answers a batch in the bytes of the protocol, and counts it once', async () => {
   const answers = [{ kind: 'bytes' as const, payload: Uint8Array.of(0xbe) }, null]
   const { link, sent, got, calls, call } = connect({ status: 'answered', seq: 5, answers })
-  expect(calls.notice).toMatchObject({ kinds: ['request'], network: NETWORK, batchBytes: 914, batchMessages: 3 })
+  expect(calls.notice).toMatchObject({ kinds: ['request'], network: NETWORK, batchBytes: 914, batchMessages: 1024 })
   call(7, `0100${batchOf(2)}`)
   await settle()
   const parts = [TAG, '00000007', '00', '0000000000000005', '0300000001be', '0000000000']
   expect(sent.map((reply) => reply.toString('hex'))).toEqual([parts.join('')])
   expect(got).toMatchObject([{ origin: '192.0.2.1', wantsReceipts: false }])
-  expect(link.count).toHaveBeenCalledTimes(2)
+  expect(link.count).toHaveBeenCalledOnce()
 })
 
-it('refuses and counts calls that are malformed, unknown, or beyond a whole minute of the rate', () => {
+it('refuses and counts calls that are malformed or unknown', () => {
   const { link, got, call, refusals } = connect()
-  for (const hex of ['01', `0102${batchOf(1)}`, `0100${batchOf(1)}00`, '09', `0100${batchOf(4)}`]) call(1, hex)
-  // Only the sixth cancellation lacks a call that has paid for it.
-  for (let left = 6; left > 0; left--) call(1, '00')
-  expect(refusals()).toEqual(['malformed', 'malformed', 'malformed', 'unknown_kind', 'too_large'])
-  expect([got.length, link.count.mock.calls.length]).toEqual([0, 6])
+  for (const hex of ['01', `0102${batchOf(1)}`, `0100${batchOf(1)}00`, '09']) call(1, hex)
+  // Only the fifth cancellation lacks a call that has paid for it.
+  for (let left = 5; left > 0; left--) call(1, '00')
+  expect(refusals()).toEqual(['malformed', 'malformed', 'malformed', 'unknown_kind'])
+  expect([got.length, link.count.mock.calls.length]).toEqual([0, 5])
 })
 
 it('bounds the open calls, and ends them when they are cancelled or the connection closes', () => {

@@ -90,7 +90,7 @@ export class HttpCalls {
     if (remedy === undefined) exchange.setHeader('Idempotency-Key', key.text)
     if (integration !== undefined) {
       const request = { message, isRaw, key, fingerprint, wantsReceipts }
-      return await exchange.shares.withPlace(integration.publicKey, 1, () =>
+      return await exchange.shares.withPlace(integration.publicKey, () =>
         this.requestAs(exchange, integration, request, remedy)
       )
     }
@@ -99,7 +99,7 @@ export class HttpCalls {
       const batch = signIdempotent(networkId, { ...key, expiryMs }, { message, isRaw, fingerprint }, signer)
       return this.#submit(exchange, batch, wantsReceipts, repeat)
     }
-    return await exchange.shares.withPlace(options.account ?? exchange.address, 1, () =>
+    return await exchange.shares.withPlace(options.account ?? exchange.address, () =>
       key.expiryMs === null ? this.#submitUndated(idempotentSignerOf(key), submit) : submit(key.expiryMs)
     )
   }
@@ -150,19 +150,15 @@ export class HttpCalls {
     const name = toHex(credentials.signature.subarray(0, 16))
     const isNew = !this.#seenSignatures.has(name) && expiryMs >= this.node.now() && networkId === this.node.networkId
     const repeat = 'send the same body again, here or to another node'
-    return await exchange.shares.withPlace(
-      isNew ? credentials.user : exchange.address,
-      isNew ? messages.length : 1,
-      () => {
-        this.#seenSignatures.set(name, true)
-        return this.#submit(
-          exchange,
-          { user: credentials.user, content, signature: credentials.signature },
-          wantsReceipts,
-          repeat
-        )
-      }
-    )
+    return await exchange.shares.withPlace(isNew ? credentials.user : exchange.address, () => {
+      this.#seenSignatures.set(name, true)
+      return this.#submit(
+        exchange,
+        { user: credentials.user, content, signature: credentials.signature },
+        wantsReceipts,
+        repeat
+      )
+    })
   }
 
   /**

@@ -60,17 +60,13 @@ export class Gateway {
 
   get requestTerms(): RequestTerms {
     const { networkId, chain, config, engine } = this.#options
-    const {
-      messageBytes = DEFAULT_USER_LIMITS.messageBytes,
-      messagesPerMinute = DEFAULT_USER_LIMITS.messagesPerMinute
-    } = config.users.limits ?? {}
+    const { messageBytes = DEFAULT_USER_LIMITS.messageBytes } = config.users.limits ?? {}
     return {
       networkId,
       timeMs: engine.status.nextLedgerTimeMs,
       signedOnly: chain.agreed.signedOnly === true,
       inputBytes: engine.status.inputBytes,
       messageBytes,
-      messagesPerMinute,
       fits: engine.status.batchSizeFor
     }
   }

@@ -72,7 +72,7 @@ export function sendUpload(parts: AdapterParts, call: Call): Promise<void> {
     if (size > bodyBytesOf(options))
       throw new HttpError(413, 'too_large', `a body may have at most ${options.maxbody} MiB (${SETTING}): send less`)
   }
-  return exchange.shares.withPlace(`uploads of ${exchange.address}`, 1, () =>
+  return exchange.shares.withPlace(`uploads of ${exchange.address}`, () =>
     withFileBody(exchange, parts.spool, (body) => new BodyUpload(parts, call).run(body), checkSize)
   )
 }
