@@ -56,7 +56,7 @@ const GROUPS = {
 export function describeClient(): string {
   return `# The client library
 
-\`hp-p2p/client\` connects a user to a network, in Node.js and in browsers. [Clients](../clients.md) shows how to use it.
+\`hp-p2p/client\` connects a user to a network, in Node.js and in browsers. [Clients](../clients.md) shows how to use it. Your editor explains the members that this page only declares.
 
 \`loadOrCreateKeyFile\`, \`nodeKeyTools\` and \`wsOpener\` exist only in Node.js. The functions for stored keys and passkeys can be imported anywhere, but work only in browsers.
 The exports that [seal data](../privacy.md) come from \`hp-p2p/seal\`, and those for [web pages](#web-pages) from \`hp-p2p/page\`.

@@ -105,21 +105,12 @@ const EXPLAINED_ERRORS = [
 ]
 
 function describeErrors(): string {
-  const rows: string[][] = []
-  const others = new Map<string, string[]>()
-  for (const each of API.components['x-errors']) {
-    const { status, error, effect } = each
-    const kind = `${status} \`${effect}\``
-    if (EXPLAINED_ERRORS.includes(error)) rows.push([String(status), `\`${error}\``, `\`${effect}\``, textOf(each)])
-    else others.set(kind, [...(others.get(kind) ?? []), `\`${error}\``])
-  }
+  const rows = API.components['x-errors']
+    .filter(({ error }) => EXPLAINED_ERRORS.includes(error))
+    .map((each) => [String(each.status), `\`${each.error}\``, `\`${each.effect}\``, textOf(each)])
   return blocks(
     table(['Status', '`error`', '`effect`', 'Meaning'], rows),
-    'For the other errors, `reason` names the cause:',
-    table(
-      ['Status', '`effect`', '`error`'],
-      [...others].map(([kind, codes]) => [...kind.split(' '), codes.join(', ')])
-    )
+    'For the other errors, `reason` names the cause. [openapi.json](../../protocols/openapi.json) lists them all under `x-errors`.'
   )
 }
 

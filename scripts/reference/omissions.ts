@@ -16,6 +16,9 @@ export interface Omissions {
 export const CLIENT_OMISSIONS: Omissions = {
   brief: {
     Receipt: '',
+    Home: 'The visitor’s own `address`, or null if the page must ask. `choose(address)` remembers it, and goes there.',
+    KeptPage: 'The `version` of the page, and its other `files` with their hashes.',
+    KeyTools: 'A signer of your own, with `createKeyPair` and `sign`.',
     ReceiptErrorCode: '',
     WebSocketLike: '',
     QuorumClient:
@@ -25,6 +28,9 @@ export const CLIENT_OMISSIONS: Omissions = {
   plainTypes: [
     'CallOptions',
     'CutOff',
+    'Home',
+    'ListRow',
+    'KeyPair',
     'KeptPage',
     'ContractEvent',
     'Gap',
@@ -43,7 +49,10 @@ export const CLIENT_OMISSIONS: Omissions = {
     'OpenWebSocket'
   ],
   plainMembers: {
-    HotPocketClient: ['on', 'off', 'url', 'challenge'],
+    HotPocketClient: ['on', 'off', 'url', 'challenge', 'isVerifying', 'readRaw'],
+    CutOff: ['seq', 'ageMs'],
+    SealOptions: ['subject'],
+    UnsealOptions: ['shares'],
     ClientOptions: [
       'signal',
       'connectTimeoutMs',
@@ -51,34 +60,35 @@ export const CLIENT_OMISSIONS: Omissions = {
       'maxDelayMs',
       'maxUnsentBytes',
       'openWebSocket',
-      'keyTools'
+      'keyTools',
+      'reconnect',
+      'notices'
     ],
-    KeyPair: ['publicKey'],
-    HotPocketClientError: ['code', 'url', 'closeCode', 'closeReason'],
+    KeyPair: ['publicKey', 'secretKey'],
+    HotPocketClientError: ['code', 'url', 'closeCode', 'closeReason', 'seq', 'receipt'],
     PasskeyOptions: ['signal'],
     UploadOptions: ['name', 'type', 'onProgress', 'signal'],
     DownloadOptions: ['onProgress'],
     SealError: ['code'],
     Subscription: ['close'],
-    ContractEvent: ['seq', 'topic', 'value', 'cursor'],
+    ContractEvent: ['seq', 'topic', 'value', 'cursor', 'index', 'timeMs'],
     SubscribeOptions: ['signal'],
     Gap: ['code', 'reason'],
     LiveList: ['showMore', 'reread', 'close'],
     ListSnapshot: ['hasMore'],
     ListRow: ['id'],
-    LiveListOptions: ['where'],
+    LiveListOptions: ['where', 'onChange', 'rereadOn'],
     PageRequest: ['where'],
     LiveValue: ['reread', 'close'],
-    LiveValueOptions: ['onStale', 'onChange'],
+    LiveValueOptions: ['topics', 'onStale', 'onChange'],
     ValueSnapshot: ['value', 'error'],
     WithReceipt: ['answer', 'receipt'],
-    Proven: ['contractId', 'seq', 'timeMs', 'user', 'validators', 'recovery'],
+    Proven: ['network', 'contractId', 'seq', 'timeMs', 'user', 'request', 'isRaw', 'validators', 'signers', 'recovery'],
     ReceiptError: ['code'],
-    Notice: ['seq', 'reason'],
-    Output: ['bytes'],
+    Notice: ['notice', 'input', 'id', 'ids', 'seq', 'reason'],
+    Output: ['bytes', 'text'],
     RawAnswer: ['seq', 'receipt'],
-    VerifyOptions: ['validators'],
-    KeyTools: ['createKeyPair']
+    VerifyOptions: ['validators', 'expect']
   },
   guides: {
     fromRecoveryPhrase: '../reference/browser-keys.md#recovery-phrases',
@@ -105,27 +115,30 @@ export const CLIENT_OMISSIONS: Omissions = {
     'PasskeyOptions.domain': '../reference/browser-keys.md#passkeys',
     'VerifyOptions.network': '../receipts.md#the-networks-id',
     'VerifyOptions.recoveries': '../reference/recovery.md#receipts-after-a-recovery',
-    'Proven.isRaw': '../receipts.md#what-a-receipt-reveals'
+    'LiveListOptions.onStale': '../events.md#live-lists',
+    'UploadOptions.onTicket': '../clients.md#after-a-crash',
+    'ReadOptions.onCutOff': '../clients.md#what-a-read-sees'
   }
 }
 
 export const CONTRACT_OMISSIONS: Omissions = {
   plainTypes: ['Request', 'RangeOptions', 'Range', 'Page', 'Job', 'TestValidator'],
   plainMembers: {
-    Request: ['bytes'],
-    Ledger: ['state', 'files', 'unschedule'],
-    State: ['delete'],
+    Request: ['bytes', 'readOnly'],
+    Ledger: ['state', 'files', 'hash', 'unschedule'],
+    State: ['delete', 'range'],
     Files: ['delete'],
-    TestUser: ['read'],
+    TestUser: ['read', 'upload', 'download'],
     RangeOptions: ['prefix'],
     Range: ['entries', 'next'],
     Database: ['exec', 'prepare'],
-    Statement: ['run', 'get', 'all'],
-    UploadedFile: ['name', 'size'],
+    Statement: ['run', 'get', 'all', 'close'],
+    UploadedFile: ['id', 'name', 'type', 'size'],
     FileAnswer: ['name', 'type', 'size'],
     TestValidator: ['key']
   },
   guides: {
+    'ServeOptions.gate': '../contracts.md#keep-strangers-out-of-the-history',
     'ServeOptions.jobs': '../jobs.md',
     'ServeOptions.migrations': '../data.md#migrations',
     Handler: '../contracts.md#refuse-a-request',

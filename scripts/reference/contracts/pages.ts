@@ -45,7 +45,7 @@ const LIBRARIES: Record<string, Library> = {
     contract: 'bin/contract.mjs',
     intro:
       'A Node.js project imports the library from `bin/hp-contract.mjs`, and the test harness from `hp-testing.mjs`.\n' +
-      'A TypeScript project imports them from `hp-p2p/contract` and `hp-p2p/testing`.',
+      'A TypeScript project imports them from `hp-p2p/contract` and `hp-p2p/testing`. Your editor explains the members that this page only declares.',
     describe: () =>
       describeExports(
         ['sdk/contract.d.ts', 'sdk/testing.d.ts'],

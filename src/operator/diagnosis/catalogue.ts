@@ -1,6 +1,6 @@
 /**
  * The catalogue of conditions. A code never changes its meaning, because scripts and alerts test it.
- * `npm run generate:docs` writes the tables of docs/troubleshooting.md from this file.
+ * `npm run generate:docs` writes the table of docs/troubleshooting.md from this file.
  */
 
 import type { Duty, Severity } from '../admin-api/conditions.ts'
