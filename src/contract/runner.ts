@@ -9,6 +9,7 @@ import { findEditionIn } from '../base/compat/edition.ts'
 import type { Hash, PublicKey } from '../base/model/index.ts'
 import { describeProgramFault } from '../base/model/program-fault.ts'
 import type { ServerMemory } from '../base/model/server-memory.ts'
+import { WIRE, wireOf } from '../base/model/wire.ts'
 import { BoundedMap } from '../base/util/collections/index.ts'
 import { locateAdaptedPython } from './adapted-python.ts'
 import { ContractError } from './errors.ts'
@@ -28,6 +29,7 @@ import { findBudget, RequestClock } from './run/marks.ts'
 import { programVariables } from './run/program-variables.ts'
 import { pythonVariables } from './run/python.ts'
 import { hasRoom } from './run/read-room.ts'
+import { RefusalWatch } from './run/refusals.ts'
 import { Supervisor } from './run/supervisor.ts'
 import { createRunTools, type RunTools } from './run/tools.ts'
 import { trialVariables } from './run/trial.ts'
@@ -50,6 +52,9 @@ const FINISHED_MAX = 16
 /** A fault of the program usually recurs in every ledger, and must not fill the log. */
 const FAULTS_PAUSE_MS = 60_000
 const EARLY_BYTES_MAX = 64 * 1024 * 1024
+
+const REFUSED_WRITE =
+  'a request or job has failed after writing into state/: check before you write, or keep the data in ledger.state'
 
 const keyOf = ({ seq, lcl }: { seq: number; lcl: Hash }): string => `${seq} ${lcl}`
 
@@ -83,6 +88,7 @@ export class ContractRunner {
   readonly #disk: DiskUsage
   readonly #reaper: OrphanReaper
   readonly #devices: DeviceGuard
+  readonly #refusals: RefusalWatch
   readonly #env: Record<string, string>
   readonly #earlyMessages: EarlyPartyMessages
   readonly #finished = new BoundedMap<string, Finished>(FINISHED_MAX)
@@ -111,6 +117,7 @@ export class ContractRunner {
       change: (changes) => this.onPeerChanges(changes)
     })
     this.#disk = new DiskUsage(options.readOnly?.room?.dir ?? options.dir)
+    this.#refusals = new RefusalWatch(`${options.dir}/state`, options.log)
     this.#env = buildEnvironment(options.dir, options.env)
     this.#earlyMessages = new EarlyPartyMessages({
       senderMessages: limits.nplMessages + 1,
@@ -294,16 +301,18 @@ export class ContractRunner {
       for (const message of this.#earlyMessages.begin(execution.seq, execution.lcl)) partyLine.receive(message)
     }
     const hasUsedPartyLine = this.#hasUsedPartyLine
-    const clock = budget && new RequestClock(execution, budget, partyLine)
+    const hasLine = options.readOnly === undefined && adapterOf(program ?? options) === null
+    const undoesWrites = hasLine && execution.config !== undefined && wireOf(execution.config) >= WIRE.refusedWrites
+    const clock = budget && new RequestClock(execution, budget, partyLine, undoesWrites ? this.#refusals : null)
     const tools = this.#tools
     const context = { options, tools, spec, execution, supervisor, partyLine, clock, hasUsedPartyLine, onStarted }
-    const hasLine = options.readOnly === undefined && adapterOf(program ?? options) === null
     const watched = hasLine ? this.#waits.watch(execution, partyLine, clock) : null
     if (watched !== null) supervisor.checkIdle = watched.poll
-    const result = await this.#runInterface(context)
-    const party = watched?.finish(result.reason)
+    const ended = await this.#runInterface(context)
+    const party = watched?.finish(ended.reason)
+    const result = (await this.#withdrawForWriters(ended, context)) ?? ended
     let failure: 'crash' | 'limit' | null = null
-    if (result.reason !== null) failure = supervisor.failure === null ? 'crash' : 'limit'
+    if (result.reason !== null) failure = supervisor.failure === null && result.undo === undefined ? 'crash' : 'limit'
     const report = clock?.report(failure)
     return {
       ...result,
@@ -318,6 +327,20 @@ export class ContractRunner {
       nplMessages: partyLine.sentMessages,
       nplBytesSent: partyLine.sentBytes
     }
+  }
+
+  /** Fails a run in which a refused request has written files. Whatever came after that request may have seen them. */
+  async #withdrawForWriters(
+    { exitCode, signal }: RunResult,
+    { clock, execution }: RunContext
+  ): Promise<RunResult | null> {
+    const [first, ...others] = clock?.writers ?? []
+    if (clock === null || first === undefined) return null
+    await this.#resident.stop()
+    if (this.#mayLogFault())
+      this.#options.log.warn({ seq: execution.seq }, `The ledger runs again, because ${REFUSED_WRITE}.`)
+    const undo = { note: first.note, others, limitMs: clock.undoMs }
+    return { exitCode, signal, reason: REFUSED_WRITE, outputs: [], undo }
   }
 
   async #runInterface(context: RunContext): Promise<RunResult> {
@@ -357,6 +380,7 @@ export class ContractRunner {
       await current.done.catch(() => {})
     }
     await this.#resident.stop()
+    await this.#refusals.close()
     await this.#tools.starter.stop()
     await this.#tools.portable?.close()
     this.#reaper.stop()
@@ -416,10 +440,14 @@ export class ContractRunner {
   }
 
   #logFaults({ seq }: Execution, { faults }: ExecutionOutcome): void {
-    if (faults === undefined || this.#options.readOnly !== undefined) return
-    if (performance.now() - this.#faultsLoggedMs < FAULTS_PAUSE_MS) return
-    this.#faultsLoggedMs = performance.now()
+    if (faults === undefined || this.#options.readOnly !== undefined || !this.#mayLogFault()) return
     for (const fault of faults) this.#options.log.warn({ seq }, describeProgramFault(fault))
+  }
+
+  #mayLogFault(): boolean {
+    if (performance.now() - this.#faultsLoggedMs < FAULTS_PAUSE_MS) return false
+    this.#faultsLoggedMs = performance.now()
+    return true
   }
 
   #logFailure(execution: Execution, outcome: ExecutionOutcome): void {

@@ -154,8 +154,8 @@ export interface ExecutionOutcome {
   jobs?: JobReport
   /** Says what has exceeded its budget. An untimed execution may have succeeded all the same. */
   overrun?: string
-  /** The program has ended the run to have its request undone. `limitMs` is the time that all runs may take. */
-  undo?: { note: string; limitMs: number }
+  /** The suspect is to be undone, with any `others`. `limitMs` is the time that all runs may take. */
+  undo?: { note: string; limitMs: number; others?: UndoneRequest[] }
   /** The failure may come from what an earlier execution has left in a resident program. A new process would show it. */
   mayBeInherited?: boolean
   /** Roughly how long each user's marked requests took, in ms. Quick requests are missing. */

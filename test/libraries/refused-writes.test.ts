@@ -1,8 +1,9 @@
 // A refused request has no effect on files that its handler has written without the library.
-import { cp, mkdir } from 'node:fs/promises'
+import { execFileSync } from 'node:child_process'
+import { cp, mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pino } from 'pino'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { WIRE } from '../../src/base/model/wire.ts'
 import { PACKAGE_DIR } from '../../src/base/util/package.ts'
 import { ContractRunner, DEFAULT_LIMITS, type Execution } from '../../src/contract/index.ts'
@@ -17,24 +18,35 @@ const bin = await makeTempDir()
 await cp(join(PACKAGE_DIR, 'test/fixtures/refused-writes'), bin, { recursive: true })
 await cp(join(PACKAGE_DIR, 'dist/sdk/contract.js'), join(bin, 'hp-contract.mjs'))
 await cp(join(PACKAGE_DIR, 'dist/sdk/hp_contract.py'), join(bin, 'hp_contract.py'))
+await cp(join(PACKAGE_DIR, 'dist/sdk/hp.go'), join(bin, 'hp/hp.go'))
+await writeFile(join(bin, 'go.mod'), 'module contract\n\ngo 1.27\n')
 
 const USER = '1'.repeat(64)
+const USER_LINES = 4000
 const log = pino({ level: 'silent' })
 
+let isGoBuilt = false
+const PROGRAMS = {
+  node: () => ({ binary: process.execPath, args: [join(bin, 'contract.mjs')] }),
+  python: () => ({ binary: findPython(), args: ['-B', join(bin, 'contract.py')] }),
+  go: () => {
+    if (!isGoBuilt) execFileSync('go', ['build', '-buildvcs=false', '-o', 'contract', '.'], { cwd: bin })
+    isGoBuilt = true
+    return { binary: join(bin, 'contract'), args: [] }
+  }
+}
+
 /** Returns a function that runs a ledger as a node does, a second after the last, and counts the program's runs. */
-async function start(language: 'node' | 'python', isResident = true) {
+async function start(language: keyof typeof PROGRAMS, isResident = true, wireVersion: number = WIRE.newest) {
   const dir = await makeTempDir()
   for (const name of ['state', 'private']) await mkdir(join(dir, name))
-  const program =
-    language === 'node'
-      ? { binary: process.execPath, args: [join(bin, 'contract.mjs')] }
-      : { binary: findPython(), args: ['-B', join(bin, 'contract.py')] }
+  const program = PROGRAMS[language]()
   const settings = ['budget=25000', `resident=${isResident}`]
   const place = { dir, logDir: join(dir, 'log'), sandbox: { mode: 'off' as const }, log }
   const runner = new ContractRunner({ ...place, ...program, settings, publicKey: USER, limits: DEFAULT_LIMITS })
   const state = await StateStore.open({ stateDir: join(dir, 'state'), metaDir: join(dir, 'meta'), log })
   onTestFinished(() => runner.stop().then(() => state.close()))
-  const config = { ...makeConfig(1), wireVersion: WIRE.newest }
+  const config = { ...makeConfig(1), wireVersion }
   const stateRepair = { rollBack: () => state.rollback().then(() => true) }
   const lifecycle = { isDraining: false, signal: new AbortController().signal }
   let seq = 0
@@ -44,7 +56,10 @@ async function start(language: 'node' | 'python', isResident = true) {
       runs++
       return runner.execute(each)
     }
-    const users = [{ key: USER, inputs: [Buffer.from(`${lines.join('\n')}\n`)] }]
+    const users = Array.from({ length: Math.ceil(lines.length / USER_LINES) }, (_, place) => {
+      const own = lines.slice(place * USER_LINES, (place + 1) * USER_LINES)
+      return { key: String(place + 1).repeat(64), inputs: [Buffer.from(`${own.join('\n')}\n`)] }
+    })
     const execution = { seq: ++seq, lcl: USER, timeMs: 1000 * seq, unl: [USER], users, config, continues: true }
     const outcome = await executeWithRetry({ runner: { execute }, state, stateRepair, lifecycle }, execution)
     if (outcome instanceof Error) throw outcome
@@ -57,9 +72,9 @@ async function start(language: 'node' | 'python', isResident = true) {
 
 const REFUSED = 'error: nö'
 const FAILED = 'error: the contract failed on this request'
-const WRITES = 'append write patch leak truncate stream copy rename remove rmtree child spawn'.split(' ')
+const WRITES = 'append write patch nest truncate stream copy rename remove rmtree child spawn'.split(' ')
 
-for (const language of ['node', 'python'] as const) {
+for (const language of ['node', 'python', 'go'] as const) {
   describe(`the ${language} library`, needsLanguage(language), () => {
     it('undoes each way of writing, and lets no later request see it', async () => {
       const run = await start(language)
@@ -73,7 +88,8 @@ for (const language of ['node', 'python'] as const) {
     it('runs a ledger once if its refused requests have not written, whatever the others do', async () => {
       const run = await start(language)
       expect(await run('idle refuse', 'remove refuse', 'rename', 'patch')).toMatchObject({ runs: 1 })
-      const lines = ['append mkdir party', 'refuse', 'stores refuse', 'private refuse', 'mkdir refuse', 'create']
+      await run('mkdir')
+      const lines = ['append party', 'refuse', 'stores refuse', 'private refuse', 'mkdir refuse', 'create']
       const answers = ['[a=x dir]', REFUSED, REFUSED, REFUSED, REFUSED, FAILED]
       expect(await run(...lines)).toMatchObject({ answers, runs: 1 })
     })
@@ -98,6 +114,36 @@ for (const language of ['node', 'python'] as const) {
       expect(await run('draw append refuse', 'random')).toMatchObject({ answers: once.answers, runs: 2 })
     })
 
+    it('undoes the rows of a database that the program opens itself, and only reads it without a second run', async () => {
+      const run = await start(language)
+      await run('insert')
+      expect(await run('insert', 'insert refuse', 'count')).toMatchObject({ answers: ['[]', REFUSED, '2'], runs: 2 })
+      expect(await run('insert', 'select refuse', 'count')).toMatchObject({ answers: ['[]', REFUSED, '3'], runs: 1 })
+    })
+
+    it('undoes a write that came before a wait, and blames no waiting request for the writes of another', async () => {
+      const run = await start(language)
+      expect((await run('append wait wait refuse', 'list')).answers).toEqual([REFUSED, '[]'])
+      expect(await run('wait append', 'wait refuse', 'append wait', 'refuse')).toMatchObject({ runs: 1 })
+    })
+
+    it('undoes writes into a folder that the same ledger has made, with one further run for all', async () => {
+      const run = await start(language)
+      const answers = ['[dir]', REFUSED, REFUSED, REFUSED, '[dir dir/c=n]']
+      expect(await run('mkdir', 'refuse', 'nest refuse', 'refuse', 'nest')).toMatchObject({ answers, runs: 2 })
+      expect(await run('nest', 'refuse')).toMatchObject({ runs: 1 })
+    })
+
+    it('judges a request anew that was refused because of a write that is undone', async () => {
+      const run = await start(language)
+      expect((await run('create refuse', 'create')).answers).toEqual([REFUSED, '[a=new]'])
+    })
+
+    it('undoes the files of a program that is not resident', async () => {
+      const run = await start(language, false)
+      expect((await run('append', 'append refuse', 'list')).answers).toEqual(['[a=x]', REFUSED, '[a=x]'])
+    })
+
     it('undoes the files of a failed job', async () => {
       const run = await start(language)
       await run('schedule')
@@ -108,8 +154,30 @@ for (const language of ['node', 'python'] as const) {
       const failure = { status: 'failed', suspect: { user: USER, index: 2 } }
       const resident = await start(language)
       expect(await resident('party', 'refuse', 'append refuse', 'list')).toMatchObject(failure)
-      const restarted = await start(language, false)
-      expect(await restarted('append', 'refuse', 'append refuse', 'list')).toMatchObject(failure)
     })
   })
 }
+
+describe('the node', () => {
+  it('keeps the files of a refused request while nodes of 0.13 may run beside it', async () => {
+    const run = await start('node', true, WIRE.refusedWrites - 1)
+    expect(await run('append refuse', 'list')).toMatchObject({ answers: [REFUSED, '[a=x]'], runs: 1 })
+  })
+
+  it('undoes a write that follows more refusals than the kernel queues, which cost other programs no run', async () => {
+    const run = await start('node')
+    const flood = Array.from({ length: 9000 }, () => 'refuse')
+    expect(await run('stores', ...flood)).toMatchObject({ status: 'ok', runs: 1 })
+    expect((await run(...flood, 'append refuse', 'list')).answers.at(-1)).toBe('[]')
+    expect(await run('append', 'refuse')).toMatchObject({ answers: ['[a=x]', REFUSED], runs: 1 })
+  })
+
+  it('undoes files without inotify too', async () => {
+    vi.stubEnv('HP_P2P_PORTABLE', '1')
+    onTestFinished(() => void vi.unstubAllEnvs())
+    const run = await start('node')
+    await run('append mkdir')
+    expect((await run('nest refuse', 'patch refuse', 'list')).answers).toEqual([REFUSED, REFUSED, '[a=x dir]'])
+    expect(await run('stores', 'look refuse')).toMatchObject({ runs: 1 })
+  })
+})

@@ -82,6 +82,8 @@ const RULES_OF_HISTORY = {
   remoteAddresses: 11,
   /** An adapted server stays from ledger to ledger, and an execution may be undone for a rehearsal of its stop. */
   stayingServers: 11,
+  /** The node undoes the files that a refused request has written without its library. */
+  refusedWrites: 11,
   /** The config may hold `patchSalt`. */
   hiddenPatch: 11
 } as const

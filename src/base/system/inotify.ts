@@ -22,8 +22,11 @@ export const IN = {
   DELETE_SELF: 0x400,
   MOVE_SELF: 0x800,
   Q_OVERFLOW: 0x4000,
+  IGNORED: 0x8000,
   ONLYDIR: 0x100_0000,
   DONT_FOLLOW: 0x200_0000,
+  EXCL_UNLINK: 0x400_0000,
+  ISDIR: 0x4000_0000,
   ONESHOT: 0x8000_0000
 } as const
 
@@ -109,6 +112,11 @@ export class Inotify {
     return checked('inotify_add_watch', libc.addWatch(this.#fd, path, (mask | IN.DONT_FOLLOW) >>> 0))
   }
 
+  /** The same for a file that may have no name. */
+  addOpenFile(fd: number, mask: number): number {
+    return checked('inotify_add_watch', libc.addWatch(this.#fd, `/proc/self/fd/${fd}`, mask))
+  }
+
   /** Does nothing if the kernel has removed the watch already. */
   remove(id: number): void {
     libc.removeWatch(this.#fd, id)
@@ -122,6 +130,11 @@ export class Inotify {
   drain(onEvent: (id: number, mask: number, name: Buffer) => void): boolean {
     // A mount hides files without any event. The mount table signals its own changes instead.
     if (libc.poll(Int32Array.of(this.#mountsFd, POLLPRI), 1, 0) !== 0 && hasMountBelow(this.#dir)) return false
+    return this.read(onEvent)
+  }
+
+  /** Like `drain`, for a caller to whom mounts do not matter. */
+  read(onEvent: (id: number, mask: number, name: Buffer) => void): boolean {
     const buffer = this.#buffer
     for (let reads = 0; reads < READS_MAX; reads++) {
       const length = libc.read(this.#fd, buffer, READ_BYTES)

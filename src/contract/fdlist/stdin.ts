@@ -40,6 +40,7 @@ export function encodeFdList(
     privateEvents: takesPrivateEvents(execution, isReadOnly) ? 1 : undefined,
     pubkey: publicKey,
     ...(isReadOnly && { readonly: true }),
+    refusals: budgeted?.refusals,
     stopped: budgeted?.stopped && STOPPED,
     time: String(Math.floor(execution.timeMs / 1000)),
     type: 'binexec',

@@ -23,9 +23,11 @@ import type { ConsensusConfig, PublicKey } from '../../base/model/index.ts'
 import { isInJobRange, JOB_INDEXES, type JobReport, standsForJobs } from '../../base/model/jobs.ts'
 import type { RequestReport, StopCause } from '../../base/model/retry.ts'
 import { WIRE, wireOf } from '../../base/model/wire.ts'
-import type { Execution, PartyVerdict } from '../types.ts'
+import { orElse } from '../../base/util/thrown.ts'
+import type { Execution, PartyVerdict, UndoneRequest } from '../types.ts'
 import { JobMeter } from './job-meter.ts'
 import { suspectAmongJobs } from './job-suspect.ts'
+import type { Checkpoint, RefusalWatch } from './refusals.ts'
 import { type LineActivity, SharedPause } from './shared-pause.ts'
 
 /** The default budget. Whether it applies depends on a ledger's wire version, and is the same on all nodes. */
@@ -40,6 +42,7 @@ const GAP_MS_MAX = 250
 const MARK_BYTES = 12
 const FILE_BYTES_MAX = 16 * 1024 * 1024
 const KINDS = { request: 1, wait: 2, end: 3, leftover: 4, nextJob: 5, jobFunction: 6, jobError: 7, partyTimeout: 11 }
+const CHECKPOINT_KIND = 12
 const VERDICT_KINDS: Record<number, PartyVerdict> = { 8: 'accepted', 9: 'rejected', 10: 'silent' }
 
 interface Mark {
@@ -48,6 +51,14 @@ interface Mark {
   index: number
   /** The budget that the program proposes, or 0. */
   budgetMs: number
+}
+
+/** A checkpoint, with its request and the place of its note in the file of marks. */
+interface NotedCheckpoint extends Checkpoint {
+  user: PublicKey
+  index: number
+  position: number
+  length: number
 }
 
 export interface Budget {
@@ -122,8 +133,20 @@ export class RequestClock {
   #laterSenders = 0
   /** The mark at which a budget ran out. */
   #overdue: Mark | null = null
+  readonly #watch: RefusalWatch | null
+  readonly #checkpoints: NotedCheckpoint[] = []
+  /** Where the next mark begins, since a note may follow a checkpoint. */
+  #nextPosition = 0
+  /** After `finish`: the refused requests whose writes the node must undo. */
+  writers: UndoneRequest[] = []
 
-  constructor(execution: Execution, budget: Budget, line: LineActivity = { sentMessages: 0, lacksMinority: false }) {
+  constructor(
+    execution: Execution,
+    budget: Budget,
+    line: LineActivity = { sentMessages: 0, lacksMinority: false },
+    watch: RefusalWatch | null = null
+  ) {
+    this.#watch = watch
     this.#line = line
     this.#pause = new SharedPause(line)
     this.#execution = execution
@@ -131,9 +154,12 @@ export class RequestClock {
   }
 
   /** The fields that are added to the execution's JSON object. @param marks the descriptor's number in the program */
-  facts(marks: number): { budget: number; marks: number } & Pick<Execution, 'stopped' | 'allJobs'> {
-    const { stopped, allJobs } = this.#execution
-    return { budget: this.#budget.ms, marks, stopped, ...(allJobs && { allJobs }) }
+  facts(
+    marks: number
+  ): { budget: number; marks: number; refusals?: string[] } & Pick<Execution, 'stopped' | 'allJobs'> {
+    const { stopped, allJobs, undone = [] } = this.#execution
+    const refusals = this.#watch && { refusals: undone.map(({ note }) => note) }
+    return { budget: this.#budget.ms, marks, stopped, ...(allJobs && { allJobs }), ...refusals }
   }
 
   /**
@@ -144,6 +170,7 @@ export class RequestClock {
     const senders = this.#execution.users.filter(({ inputs }) => inputs.some(({ length }) => length > 0))
     this.#laterSenders = hasServed ? senders.length : 0
     this.#fd = fd
+    this.#watch?.begin(fd)
     this.#polledMs = performance.now()
   }
 
@@ -193,6 +220,7 @@ export class RequestClock {
   /** Reads the last mark, once the program has exited or is suspended. */
   finish(): void {
     this.#read()
+    if (this.#fd !== null) this.writers = this.#findWriters(this.#fd)
     this.#fd = null
     this.#pause.refund(this.costs)
   }
@@ -210,6 +238,8 @@ export class RequestClock {
     const aimMs = this.#budget.isSet || this.#last.budgetMs > 0 ? this.#budgetMs : Math.min(this.#budget.ms, quarterMs)
     const estimate = this.#totalMs === 0 ? RETRY_LIMITS.requests : (this.#begun * aimMs) / this.#totalMs
     const fits = Math.max(1, Math.min(RETRY_LIMITS.requests, Math.floor(estimate)))
+    const [writer] = this.writers
+    if (writer !== undefined) return { fits, suspect: { user: writer.user, index: writer.index, cause: 'limit' } }
     // The program may have gone on to the next request before it was killed.
     const { kind, user, index } = this.#overdue ?? this.#last
     const isInRequest = (kind === KINDS.request || kind === KINDS.wait) && index <= RETRY_LIMITS.index
@@ -265,6 +295,26 @@ export class RequestClock {
     return failure === 'limit' && isLate ? 'full' : failure
   }
 
+  #findWriters(fd: number): UndoneRequest[] {
+    const points = this.#checkpoints.filter(({ position, length }) => position + length <= this.#count * MARK_BYTES)
+    return (this.#watch?.findWriters(points) ?? []).map(({ user, index, position, length }) => {
+      const note = Buffer.alloc(length)
+      orElse(() => readSync(fd, note, 0, length, position), 0)
+      return { user, index, note: note.toString('base64') }
+    })
+  }
+
+  /** @param position where its note begins */
+  #takeCheckpoint(mark: Buffer, position: number): void {
+    const length = mark.readUInt32BE(4)
+    this.#nextPosition = position + length
+    const { user, index = 0 } = this.#last ?? {}
+    if (user === undefined || index > RETRY_LIMITS.index) return
+    const request = this.#begun + this.#jobsBegun
+    const hasDatabase = mark.readUInt16BE(2) === 1
+    this.#checkpoints.push({ request, isRefusal: length > 0, hasDatabase, user, index, position, length })
+  }
+
   /** Returns false for a mark of another kind. */
   #takePartyMark(kind: number, place: number): boolean {
     this.party.hasTimedOut ||= kind === KINDS.partyTimeout
@@ -293,7 +343,13 @@ export class RequestClock {
     this.#keys ??= this.#execution.users.map(({ key }) => key).sort()
     this.#count = count
     for (let at = 0; at < bytes.length; at += MARK_BYTES) {
+      const position = first * MARK_BYTES + at
+      if (position < this.#nextPosition) continue
       const kind = bytes.readUInt16BE(at)
+      if (kind === CHECKPOINT_KIND) {
+        this.#takeCheckpoint(bytes.subarray(at), position + MARK_BYTES)
+        continue
+      }
       const user = this.#keys[bytes.readUInt16BE(at + 2)]
       const index = bytes.readUInt32BE(at + 4)
       if (this.#takePartyMark(kind, index)) continue

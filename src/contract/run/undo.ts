@@ -1,7 +1,7 @@
 /**
  * Undoes a failed request within one ledger (protocols/retries.md). A resident program that cannot revert a request's
- * writes itself sends an `undo` frame. The node then rolls the state back and repeats the whole execution in a new
- * process, passing the list of undone requests so that the program can treat them differently.
+ * writes itself sends an `undo` frame, or the node finds such a request (refusals.ts). The node then rolls the state back
+ * and repeats the whole execution in a new process, passing the list of undone requests so that the program can treat them differently.
  */
 
 import type { PublicKey } from '../../base/model/index.ts'
@@ -32,7 +32,7 @@ export async function executeUndoing(
   const timesMax = mayRehearse ? PER_REQUEST_WITH_REHEARSAL_MAX : PER_REQUEST_MAX
   let spentMs = 0
   let freeMs = 0
-  for (let outcome = await execute(execution); ;) {
+  for (let outcome = await execute(execution), runs = 1; ; runs++) {
     const { undo, report, durationMs, nplMessages } = outcome
     const { user, index = 0 } = report?.suspect ?? {}
     // The other nodes must not hear a second run on the party line.
@@ -41,11 +41,12 @@ export async function executeUndoing(
     // A rehearsal takes a server's start and its stop, however slow those are.
     if (mayRehearse && undone.length === 0) freeMs = durationMs
     const hasTime = execution.isUntimed === true || spentMs + durationMs < undo.limitMs + freeMs
-    if (!hasTime || times >= timesMax || undone.length >= UNDONE_MAX || !(await rollBack()))
+    if (!hasTime || times >= timesMax || runs > UNDONE_MAX || !(await rollBack()))
       return withCosts(outcome, wasted, spentMs)
     spentMs += durationMs
     wasted.set(user, (wasted.get(user) ?? 0) + durationMs)
     undone.push({ user, index, note: undo.note })
+    for (const other of undo.others ?? []) undone.push(other)
     outcome = await execute({ ...execution, continues: false, undone: [...undone] })
   }
 }

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -16,7 +17,7 @@ import (
 )
 
 // Handler returns the answer to a request: a string, a []byte, or any other value as JSON. If it returns an error or
-// panics, the request's changes of the State are undone, and the ledger's other requests go on.
+// panics, the request's changes of the State and of files are undone, and the ledger's other requests go on.
 type Handler func(request *Request, ledger *Ledger) (any, error)
 
 // loggedRequest names a request or a read in the log. The quote is printable ASCII, so that a user cannot forge a line.
@@ -74,6 +75,7 @@ func (l *Ledger) serveUser(user string, place int, input string, handle Handler,
 			if m.refusal != "" {
 				panic(m.refusal)
 			}
+			l.beginHandler()
 			answer := must(handle(&Request{user, []byte(m.payload), m.payload, l.State.readOnly}, l))
 			if err, failed := answer.(error); failed {
 				panic(err)
@@ -131,10 +133,40 @@ type marks struct {
 		User, Reason string
 		First, Last  int64
 	}
-	last []byte // Nil outside of the requests.
+	// Present if the node undoes the files of refused requests: the notes of those that must not run again.
+	Refusals   [][]byte
+	last       []byte // Nil outside of the requests.
+	notedBytes int
 }
 
 const markRequest, markWait, markEnd, markNextJob, markJobFunction, markJobError = 1, 2, 3, 5, 6, 7
+
+const markCheckpoint = 12
+
+// The node limits the size of the marks, so later notes of an execution lack their text.
+const maxNotedBytes = 4 << 20
+
+// refusal reports that the running request has failed, so that the node undoes any files that it has written itself.
+func (m *marks) refusal(request, draws int, text string) {
+	if m.notedBytes += len(text); m.notedBytes > maxNotedBytes {
+		text = "the request was refused"
+	}
+	m.checkpoint(fmt.Appendf(nil, "%d %d %s", request, draws, text))
+}
+
+// checkpoint touches the marks, which shows the node where this one lies among the changes of files. Without a note, the
+// request goes on.
+func (m *marks) checkpoint(note []byte) {
+	if m.Marks == 0 || m.Refusals == nil {
+		return
+	}
+	mark := make([]byte, 12+(len(note)+11)/12*12)
+	mark[1] = markCheckpoint
+	binary.BigEndian.PutUint32(mark[4:], uint32(len(note)))
+	copy(mark[12:], note)
+	_ = syscall.Fchmod(m.Marks, 0o600) // Some file systems have no modes. The node notices that the touch is missing.
+	must(syscall.Write(m.Marks, mark))
+}
 
 // request marks a message, and returns the reason if the nodes have agreed that it must not run.
 func (m *marks) request(user string, place, index int) string {
@@ -222,6 +254,9 @@ func (m *marks) write(kind byte) {
 	if m == nil || m.Marks == 0 || m.last == nil {
 		return
 	}
+	if kind == markWait {
+		m.checkpoint(nil)
+	}
 	m.last[1] = kind
 	must(syscall.Write(m.Marks, m.last))
 	if kind == markEnd {
@@ -236,6 +271,11 @@ func newLedger(given facts, users []string, store *tree, party *line, raw bool) 
 	l.Party = &PartyLine{isRead: given.ReadOnly, line: party, marks: &given.marks, own: given.Pubkey, unl: map[string]bool{}, inbox: map[string][]*PartyMessage{}}
 	l.raw, l.mayEmit, l.outputs = raw, given.Events != nil, map[string][]byte{}
 	l.mayEmitTo = given.PrivateEvents == 1
+	l.notes = map[int]refusalNote{}
+	for _, note := range given.Refusals {
+		parts := strings.SplitN(string(note), " ", 3)
+		l.notes[must(strconv.Atoi(parts[0]))] = refusalNote{must(strconv.Atoi(parts[1])), Refusal(parts[2])}
+	}
 	for _, node := range given.UNL {
 		l.Party.unl[node] = true
 	}

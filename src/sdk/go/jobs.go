@@ -313,6 +313,7 @@ func (j *jobs) run(l *Ledger, job scheduled, pace *jobPace) {
 		} else {
 			j.put(scheduled{job.name, next, job.every, max(next, job.due), statusWaiting})
 		}
+		l.beginHandler()
 		_, id, _ := strings.Cut(job.name, "/")
 		check(j.functionOf(job.name)(Job{id, time.Unix(job.time, 0).UTC()}, l))
 	})

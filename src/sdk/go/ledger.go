@@ -34,6 +34,14 @@ type Ledger struct {
 	jobs                           jobs
 	// Outputs are held back, so that a failed request can put back what they were before it.
 	outputs, before map[string][]byte
+	isInHandler     bool
+	notes           map[int]refusalNote // By request, the refusals of earlier runs whose files the node has undone.
+}
+
+// With a refusalNote, a second run repeats a refusal without its handler, and gives later requests the same random numbers.
+type refusalNote struct {
+	draws int
+	text  Refusal
 }
 
 // Random returns a number from 0 to below 1, which is the same on all nodes. Validators can foresee and bias it.
@@ -144,6 +152,15 @@ func (l *Ledger) write(user, data string, eighths int) bool {
 	return true
 }
 
+// beginHandler precedes the program's code for a request or a job.
+func (l *Ledger) beginHandler() {
+	if note, isNoted := l.notes[l.Party.request]; isNoted {
+		l.draws = note.draws
+		panic(note.text)
+	}
+	l.isInHandler = true
+}
+
 // transact runs work, and undoes its effects if it panics. The error is always a Refusal. what names the work in the log.
 func (l *Ledger) transact(what any, work func()) (failure error) {
 	outputBytes, events, eventCount := l.outputBytes, l.events, l.eventCount
@@ -163,6 +180,10 @@ func (l *Ledger) transact(what any, work func()) (failure error) {
 		}
 		l.State.endRequest(failure == nil)
 		l.jobs.endRequest(failure == nil)
+		if failure != nil && l.isInHandler {
+			l.Party.marks.refusal(l.Party.request, l.draws, failure.Error())
+		}
+		l.isInHandler = false
 	}()
 	work()
 	return nil

@@ -7,7 +7,7 @@
  * Each request is atomic. If its handler throws, its changes to the key-value state, the database, the files, the
  * outputs and the events are undone, the user gets an error, and the other requests go on. The text of an unexpected
  * error never reaches an output, because it may differ between nodes. Files that the handler has written itself are
- * undone by the node (rerun.ts).
+ * undone by the node (marks.ts).
  *
  * one-shot.ts, resident.ts and the test harness supply the inputs and deliver the outputs.
  */
@@ -34,13 +34,11 @@ import { NOT_ADMITTED, openGateQuestion, verdictOf } from './gate.ts'
 import { Jobs } from './jobs.ts'
 import { running } from './ledger-secrets.ts'
 import { ANNOUNCE, Announcements } from './lists/announcements.ts'
-import { type BudgetFacts, marks } from './marks.ts'
+import { type BudgetFacts, marks, notesOf, type RefusalNote } from './marks.ts'
 import { checkMigrations, MigrationFailure, prepareMigrations } from './migration-sums.ts'
 import { Outputs, SHARE } from './outputs.ts'
-import { OwnWrites } from './own-writes.ts'
 import { type Line, Party } from './party.ts'
 import { requestOf } from './request.ts'
-import { Abandoned, notesOf } from './rerun.ts'
 import { runStep } from './run-step.ts'
 import { Store } from './state.ts'
 import { countMigrations, MIGRATIONS } from './state-files.ts'
@@ -89,6 +87,8 @@ export interface Job {
   onJobError?: (name: string, error: unknown) => void
   /** Tells the test harness which jobs have run, and whether due ones were left for a later ledger. */
   onJobs?: (ran: string[], isBehind: boolean) => void
+  /** Tells the test harness that a request or job begins. The returned function hears if it fails. */
+  onHandler?: () => (note: RefusalNote) => void
 }
 
 export interface Contract extends ServeOptions {
@@ -121,6 +121,8 @@ const DB = {
   }
 }
 
+const markRefusal = (note: RefusalNote): void => marks.refusal(note)
+
 /** One ledger or read. */
 export class Execution {
   readonly #job: Job
@@ -136,7 +138,8 @@ export class Execution {
   readonly #party: Party
   readonly #jobs: Jobs
   readonly #ledger: Ledger
-  readonly #ownWrites = new OwnWrites()
+  /** Set while the program's code runs for a request or a job. */
+  #onRefusal: ((note: RefusalNote) => void) | null = null
   #notes: ReturnType<typeof notesOf> | undefined
   #request: object | null = null
   #requestCount = 0
@@ -384,15 +387,14 @@ export class Execution {
 
   /** Calls the program's code for a request or a job, unless an earlier run of this execution has noted its refusal. */
   #watch(work: () => unknown): unknown {
-    // An adapter notes the writes of its program in a form of its own.
-    if (marks.proposedMs !== 0) return work()
     this.#notes ??= notesOf(this.#job.facts)
     const note = this.#notes.get(this.#requestCount)
     if (note !== undefined) {
-      this.#draws = note.draws
-      throw new Refusal(note.text)
+      const [, draws, text] = note
+      this.#draws = draws
+      throw new Refusal(text)
     }
-    this.#ownWrites.beginRequest(this.#job.facts.undone !== undefined)
+    this.#onRefusal = this.#job.onHandler?.() ?? markRefusal
     return work()
   }
 
@@ -422,11 +424,8 @@ export class Execution {
     this.#jobs.endRequest(refusal === null)
     this.#fileDisk.endRequest(refusal === null)
     this.#transaction.endRequest(refusal === null)
-    const isWatched = this.#ownWrites.endRequest()
-    if (refusal !== null && isWatched && this.#ownWrites.haveHappened) {
-      const note = { request: this.#requestCount, text: refusal.message, draws: this.#draws }
-      throw new Abandoned(typeof what === 'string' ? what : 'a request', note)
-    }
+    if (refusal !== null) this.#onRefusal?.([this.#requestCount, this.#draws, refusal.message])
+    this.#onRefusal = null
     return refusal
   }
 

@@ -22,9 +22,11 @@ export interface BudgetFacts {
   allJobs?: 1 | undefined
   /** Present if the node takes the frame `undo`: the notes of this execution's earlier runs, in base64. */
   undone?: { user: string; index: number; note: string }[]
+  /** Present if the node undoes the files of refused requests: the notes of those that must not run again, in base64. */
+  refusals?: string[]
 }
 
-const KINDS = { request: 1, wait: 2, end: 3, leftover: 4, nextJob: 5, jobFunction: 6, jobError: 7 }
+const KINDS = { request: 1, wait: 2, end: 3, leftover: 4, nextJob: 5, jobFunction: 6, jobError: 7, checkpoint: 12 }
 /** The kinds that say what has become of a validator's values in `party.collect`, and that a call has timed out. */
 const PARTY_KINDS = { accepted: 8, rejected: 9, silent: 10, timeout: 11 }
 const JOB_RANGE = 2 ** 27
@@ -32,9 +34,21 @@ const JOB_RANGE = 2 ** 27
 const JOB_INDEXES = { run: 9 * JOB_RANGE, differed: 10 * JOB_RANGE, limit: 11 * JOB_RANGE, function: 12 * JOB_RANGE }
 /** The largest prime below JOB_RANGE. */
 const JOB_NUMBERS = 134_217_689
+/** The node limits the size of the marks, so later notes of an execution lack their text. */
+const NOTED_TEXT_BYTES_MAX = 4 * 2 ** 20
 const USUAL_BUDGET_MS = 2000
 /** Without a budget, an execution logs where it is after this long. */
 export const STUCK_MS = 5000
+
+/** With this, a second run repeats a refusal without its handler, and gives later requests the same random numbers. */
+export type RefusalNote = [request: number, draws: number, text: string]
+
+export const notesOf = ({ refusals = [] }: BudgetFacts): Map<number, RefusalNote> =>
+  new Map(
+    refusals
+      .map((note): RefusalNote => JSON.parse(Buffer.from(note, 'base64').toString()))
+      .map((note) => [note[0], note])
+  )
 
 interface JobRun {
   name: string
@@ -58,6 +72,7 @@ class Marks {
   readonly #mark = Buffer.alloc(12)
   #kind = 0
   #waits = 0
+  #notedBytes = 0
 
   /** A request that runs for this long logs its stack, because the node would kill it without any trace. */
   get stuckMs(): number {
@@ -74,6 +89,7 @@ class Marks {
     this.facts = facts
     this.#kind = 0
     this.#waits = 0
+    this.#notedBytes = 0
   }
 
   /**
@@ -133,6 +149,32 @@ class Marks {
     this.#tell(PARTY_KINDS[kind], place)
   }
 
+  /** Reports that the running request has failed, so that the node undoes any files that it has written itself. */
+  refusal([request, draws, text]: RefusalNote): void {
+    let note = JSON.stringify([request, draws, text])
+    this.#notedBytes += Buffer.byteLength(note)
+    if (this.#notedBytes > NOTED_TEXT_BYTES_MAX) note = JSON.stringify([request, draws, 'the request was refused'])
+    this.#checkpoint(note)
+  }
+
+  /** The touch shows the node where this mark lies among the changes of files. Without a note, the request goes on. */
+  #checkpoint(note: string): void {
+    if (this.facts.marks === undefined || this.facts.refusals === undefined) return
+    const length = Buffer.byteLength(note)
+    const size = this.#mark.length
+    const mark = Buffer.allocUnsafe(size + Math.ceil(length / size) * size).fill(0)
+    mark.writeUInt16BE(KINDS.checkpoint, 0)
+    mark.writeUInt16BE(1, 2)
+    mark.writeUInt32BE(length, 4)
+    mark.write(note, size)
+    try {
+      fs.fchmodSync(this.facts.marks, 0o600)
+    } catch {
+      // Some file systems have no modes. The node notices that the touch is missing.
+    }
+    fs.writeSync(this.facts.marks, mark)
+  }
+
   /** Writes a mark that belongs to no request. */
   #tell(kind: number, value: number): void {
     if (this.facts.marks === undefined) return
@@ -145,7 +187,10 @@ class Marks {
   /** The time until `waiting` settles does not count against the request's budget. */
   async uncounted<Value>(waiting: Promise<Value>): Promise<Value> {
     this.#waits++
-    if (this.#waits === 1 && this.#kind === KINDS.request) this.#write(KINDS.wait)
+    if (this.#waits === 1 && this.#kind === KINDS.request) {
+      this.#checkpoint('')
+      this.#write(KINDS.wait)
+    }
     try {
       return await waiting
     } finally {

@@ -15,7 +15,6 @@ import { toText } from './lines.ts'
 import { marks } from './marks.ts'
 import { EVENTS } from './outputs.ts'
 import type { Line, Listener } from './party.ts'
-import { Abandoned } from './rerun.ts'
 import { watchForLoops } from './stuck.ts'
 import { watchLeftovers, whenIdle, withoutExit } from './unfinished.ts'
 import type { Writes } from './write-frame.ts'
@@ -143,14 +142,6 @@ class Channel implements Line {
 const bytesOf = (body: string): Buffer => Buffer.from(body, 'latin1')
 const frameOf = (kind: string, key: string, body: string): string => `${kind} ${key} ${body.length}\n${body}`
 
-/** Never resolves, because the node kills this process. A node that offers no rerun takes the error for a crash. */
-function askForRerun(channel: Channel, facts: Facts, error: unknown): Promise<never> {
-  if (!(error instanceof Abandoned) || facts.undone === undefined) throw error
-  console.error(error.message)
-  channel.write(frameOf('undo', '-', Buffer.from(error.note).toString('latin1')))
-  return new Promise(() => setInterval(() => {}, 1000))
-}
-
 export async function serveResident(fds: [number, number], contract: Contract): Promise<void> {
   // Log rotation sends this signal to whole services. It would open a debugger, with the node's rights where no sandbox is.
   process.on('SIGUSR1', () => {})
@@ -179,7 +170,7 @@ export async function serveResident(fds: [number, number], contract: Contract): 
     )
     await withoutExit(async () => {
       watch?.begin()
-      const outputs = await execution.run().catch((error: unknown) => askForRerun(channel, facts, error))
+      const outputs = await execution.run()
       const unwatch = watchLeftovers()
       // What a handler has left running belongs to this ledger, as it does in a process that exits.
       await new Promise<void>(whenIdle)

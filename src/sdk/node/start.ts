@@ -8,7 +8,6 @@ import { offerToHarness } from './harness-hook.ts'
 import { parseJson } from './json.ts'
 import { MigrationFailure } from './migration-sums.ts'
 import { type FdList, serveOnce } from './one-shot.ts'
-import { Abandoned } from './rerun.ts'
 import { serveResident } from './resident.ts'
 import { Tree } from './tree.ts'
 import { withoutExit } from './unfinished.ts'
@@ -27,7 +26,7 @@ export async function start(handle: Handler, options: ServeOptions = {}): Promis
 
 /** For an uncaught error, Node.js would quote the library's source, which hides the cause. */
 function fail(error: unknown): never {
-  if (!(error instanceof MigrationFailure || error instanceof Abandoned)) throw error
+  if (!(error instanceof MigrationFailure)) throw error
   console.error(error.message)
   process.exit(1)
 }

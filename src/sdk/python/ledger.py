@@ -2,7 +2,7 @@
 
 Each request is atomic. If its handler raises an error, its changes to the key-value state, the database, the files, the
 outputs and the events are undone, the user gets an error, and the other requests go on. Files that the handler has written
-itself are undone by the node (own_writes.py).
+itself are undone by the node (marks.py).
 """
 
 import sys
@@ -19,7 +19,6 @@ from .limits import Limits, Refusal
 from .lines import _Channel, _DescriptorLine
 from .marks import _Marks
 from .migration_sums import _find_moved_migration
-from .own_writes import _Abandoned, _notes_of, _OwnWrites
 from .party import PartyLine
 from .party_record import _encode_record
 from .cache import _Cache
@@ -73,8 +72,9 @@ class Ledger:
         self._is_in_request = False
         self._on_ledger_failure: str | None = None  # For the test harness.
         self._draws = self._output_bytes = self._request_count = 0
-        self._own_writes = None if self._read_only else _OwnWrites("undone" in facts)
-        self._notes = _notes_of(facts)
+        # Is called when a request or job begins, and returns what hears if it fails. The test harness has its own.
+        self._on_handler: Callable[[], Callable] | None = None
+        self._on_refusal: Callable[[int, int, str], None] | None = None
         # Outputs are held back, so that the writes of a failed request can be withdrawn.
         self._outputs = {user: bytearray() for user in self.users}
         self._writes: list[tuple[str, int]] = []
@@ -242,11 +242,10 @@ class Ledger:
 
     def _watch(self) -> None:
         """Precedes the program's code for a request or a job, and repeats a refusal that an earlier run has noted."""
-        if note := self._notes.get(self._request_count):
-            self._draws = note["draws"]
-            raise Refusal(note["text"])
-        if self._own_writes:
-            self._own_writes.begin_request()
+        if note := self._marks.notes.get(self._request_count):
+            self._draws, text = note
+            raise Refusal(text)
+        self._on_refusal = self._on_handler() if self._on_handler else self._marks.refusal
 
     def _transact(self, what: str | Callable[[], str], work: Callable[[], object]) -> Refusal | None:
         """Runs one request, and undoes its effects if it fails. `what` names it in the log."""
@@ -270,8 +269,9 @@ class Ledger:
         self._jobs.end_request(refusal is None)
         self._file_disk.end_request(refusal is None)
         self._transaction.end_request(refusal is None)
-        if self._own_writes and self._own_writes.end_request(refusal is not None):
-            raise _Abandoned(what if isinstance(what, str) else "a request", self._request_count, str(refusal), self._draws)
+        if refusal is not None and self._on_refusal:
+            self._on_refusal(self._request_count, self._draws, str(refusal))
+        self._on_refusal = None
         return refusal
 
     def _refusal_of(self, error: BaseException, what: str | Callable[[], str]) -> Refusal:

@@ -5,6 +5,7 @@ inputs run again, and that request is listed in `stopped` and refused. protocols
 """
 
 import faulthandler
+import json
 import os
 
 
@@ -17,6 +18,8 @@ class _Marks:
     JOB_RUN, JOB_DIFFERED, JOB_LIMIT, JOB_FUNCTIONS = 9 * JOB_RANGE, 10 * JOB_RANGE, 11 * JOB_RANGE, 12 * JOB_RANGE
     JOB_NUMBERS = 134_217_689  # The largest prime below JOB_RANGE.
     STUCK_SECONDS = 5
+    CHECKPOINT = 12
+    NOTED_TEXT_BYTES_MAX = 4 * 2**20  # The node limits the size of the marks, so later notes of an execution lack their text.
 
     def __init__(self, facts: dict) -> None:
         self._fd, self._stopped = facts.get("marks"), facts.get("stopped", ())
@@ -26,6 +29,15 @@ class _Marks:
         self.expects_ticks = self._fd is not None and not facts.get("allJobs")
         self._request: bytes | None = None
         self.is_watched = False
+        self._has_checkpoints = self._fd is not None and "refusals" in facts
+        self._noted_bytes = 0
+        # By request, the refusals of this execution's earlier runs whose files the node has undone.
+        self.notes: dict[int, tuple[int, str]] = {}
+        for encoded in facts.get("refusals", ()):
+            import binascii
+
+            request, draws, text = json.loads(binascii.a2b_base64(encoded))
+            self.notes[request] = draws, text
 
     def watch(self, is_on: bool) -> None:
         """While this is on, an execution that takes long logs its stack, because the node would kill it without any trace."""
@@ -95,6 +107,24 @@ class _Marks:
         """`place` is the validator's index among the sorted keys."""
         self._tell(self.PARTY_KINDS[kind], place)
 
+    def refusal(self, request: int, draws: int, text: str) -> None:
+        """Reports that the running request has failed, so that the node undoes any files that it has written itself."""
+        note = f"[{request},{draws},{json.dumps(text)}]"
+        self._noted_bytes += len(note)
+        if self._noted_bytes > self.NOTED_TEXT_BYTES_MAX:
+            note = f'[{request},{draws},"the request was refused"]'
+        self._checkpoint(note.encode())
+
+    def _checkpoint(self, note: bytes) -> None:
+        """The touch shows the node where this mark lies among the changes of files. Without a note, the request goes on."""
+        if self._has_checkpoints:
+            try:
+                os.fchmod(self._fd, 0o600)
+            except OSError:
+                pass  # Some file systems have no modes. The node notices that the touch is missing.
+            mark = (self.CHECKPOINT << 80 | 1 << 64 | len(note) << 32).to_bytes(12, "big")
+            os.write(self._fd, mark + note + bytes(-len(note) % 12))
+
     def _tell(self, kind: int, value: int) -> None:
         """Writes a mark that belongs to no request."""
         if self._fd is not None:
@@ -109,6 +139,8 @@ class _Marks:
     def write(self, kind: int) -> None:
         """Writes nothing outside of the requests."""
         if self._fd is not None and self._request is not None:
+            if kind == self.WAIT:
+                self._checkpoint(b"")
             os.write(self._fd, bytes((0, kind)) + self._request)
         if kind == self.END:
             self._request = None

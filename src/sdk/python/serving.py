@@ -13,7 +13,6 @@ from .ledger import _CLOCK, Ledger
 from .limits import Refusal
 from .lines import _Channel, _DescriptorLine
 from .migration_sums import _check_migrations, _prepare_migrations
-from .own_writes import _Abandoned
 from .cache import _Cache
 from .request import Request
 from .tree import _Tree
@@ -81,10 +80,7 @@ def _serve_once(fdlist: dict, raw: bool, execute: Callable) -> None:
 
     line = None if fdlist.get("readonly") else _DescriptorLine(*fdlist["npl"])
     ledger = Ledger(fdlist, sorted(fds), _Tree(), line, raw)
-    try:
-        execute(ledger, input_of)
-    except _Abandoned as abandoned:
-        sys.exit(str(abandoned))
+    execute(ledger, input_of)
     outputs = [(fds[user][1], output) for user, output in ledger._outputs.items()]
     if ledger._events:
         outputs.append((fdlist["events"], ledger._events))
@@ -113,15 +109,7 @@ def _serve_resident(channel: _Channel, raw: bool, execute: Callable) -> None:
         ledger = Ledger(facts, facts["users"], tree, None if is_read else channel, raw, cache)
         # Queued reads go without the watchdog: it costs a new thread each time, and the node's limit for them comes
         # first.
-        try:
-            execute(ledger, lambda user: inputs.get(user, b""), not (is_read and channel.has_more))
-        except _Abandoned as abandoned:
-            if "undone" not in facts:
-                sys.exit(str(abandoned))
-            print(abandoned, file=sys.stderr, flush=True)
-            # The node kills this process, and sends it no further job.
-            channel.answer([("undo", "-", abandoned.note)])
-            continue
+        execute(ledger, lambda user: inputs.get(user, b""), not (is_read and channel.has_more))
         sys.stdout.flush()
         frames: list[tuple[str, str, bytes | bytearray]] = [("output", user, output) for user, output in ledger._outputs.items()]
         frames += [("events", "-", ledger._events), ("sqlite", "-", ledger._transaction.version)]

@@ -7,7 +7,7 @@ import json
 import os
 import stat
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from pathlib import Path
 
 from .messages import LedgerFailed
@@ -20,10 +20,15 @@ def _stays_inside(path: Path, target: str) -> bool:
     return not target.startswith("/") and ".." not in parts[ups:] and ups < len(path.parts)
 
 
-def _read_files(folder: Path, parent: Path = Path()) -> dict[str, tuple]:
+# The libraries undo these entries of the state themselves.
+_STORES = {"kv", "kv.tree", "hp-files", "hp-jobs", "db.sqlite", "db.sqlite-wal", "db.sqlite-shm", "db.sqlite-journal"}
+_STORES |= {f"migrations.{end}" for end in ("count", "sums", "tokens", "fingerprints", "earlier")}
+
+
+def _read_files(folder: Path, parent: Path = Path(), without: Collection[str] = ()) -> dict[str, tuple]:
     """What a node keeps of each path: its kind, and a link's target or a file's content and mode."""
     files: dict[str, tuple] = {}
-    for name in sorted(os.listdir(folder / parent)):
+    for name in sorted(set(os.listdir(folder / parent)).difference(without)):
         path, place = parent / name, folder / parent / name
         mode = place.lstat().st_mode
         if stat.S_ISDIR(mode):

@@ -16,7 +16,7 @@ from pathlib import Path
 from python_client.ed25519 import _make_signer
 
 from .download import File, _download
-from .folders import _in_folders, _read_files, _read_public_topics, _with_private_files
+from .folders import _STORES, _in_folders, _read_files, _read_public_topics, _with_private_files
 from .messages import LedgerFailed, Refused, _bytes_of, _parse_answers, _value_or_refusal
 from .other_clock import _other_clock
 from .program import _Program
@@ -310,13 +310,14 @@ class Network:
 
     def _execute_all(self, inputs: dict[str, bytes], instead: dict, private_files: list[dict]) -> tuple[tuple[dict, dict], bool]:
         """Returns the outputs and the state on which the honest validators agree, and whether they have used the party line."""
-        undone: list[dict] = []
-        while isinstance(result := self._execute_once(inputs, instead, private_files, undone), bytes):
-            undone.append({"note": base64.b64encode(result).decode()})
+        refusals: list[str] = []
+        while isinstance(result := self._execute_once(inputs, instead, private_files, refusals), str):
+            refusals.append(result)
         return result
 
-    def _execute_once(self, inputs: dict[str, bytes], instead: dict, private_files: list[dict], undone: list[dict]) -> tuple[tuple[dict, dict], bool] | bytes:
-        """Returns the library's note if it has abandoned the execution, to have a failed request's files undone."""
+    def _execute_once(self, inputs: dict[str, bytes], instead: dict, private_files: list[dict], refusals: list[str]) -> tuple[tuple[dict, dict], bool] | str:
+        """Returns a note if a request or job has failed after writing files of its own, which only a second run can undo."""
+        notes: list[str] = []
         stage, users = _Stage(self.validators), sorted(self._users)
         # Named users are served in the order of their seeds. Projects' tests may rely on it.
         order = sorted(range(len(users)), key=lambda place: self._users[users[place]].seed or bytes.fromhex(users[place]))
@@ -326,23 +327,32 @@ class Network:
                 self.running = index
                 os.chdir(folders[index])
 
+            def watch_own_files(state: Path) -> Callable:
+                before = _read_files(state, without=_STORES)
+
+                def on_refusal(*note: object) -> None:
+                    if before != _read_files(state, without=_STORES):
+                        notes.append(base64.b64encode(json.dumps(note).encode()).decode())
+
+                return on_refusal
+
             def run(seat: _Seat) -> tuple[dict, dict]:
-                facts = {**self._facts_of(seat.index), "events": True, "privateEvents": 1, "order": order, "undone": undone}
-                outputs = self._program.execute(facts, users, inputs, seat, instead)
+                facts = {**self._facts_of(seat.index), "events": True, "privateEvents": 1, "order": order, "refusals": refusals}
+                outputs = self._program.execute(facts, users, inputs, seat, instead, lambda: watch_own_files(folders[seat.index] / "state"))
                 return outputs, _read_files(folders[seat.index] / "state")
 
             with _with_private_files(folders, private_files):
                 stage.perform(enter, run)
+        if notes and stage.has_messages:
+            raise LedgerFailed("a request or job has failed after writing into state/, in a ledger that used the party line: check before you write")
+        if notes:
+            return notes[0]
         results = [seat.result for seat in stage.seats if seat.validator.lie is None]
         if not results:
             raise LedgerFailed("no honest validator is up")
         finished = []
         for result in results:
             if isinstance(result, BaseException):
-                if isinstance(note := getattr(result, "note", None), bytes):
-                    if not stage.has_messages:
-                        return note
-                    raise LedgerFailed("a request or job has failed after writing into state/, in a ledger that used the party line: check before you write")
                 raise LedgerFailed(str(result)) from result
             finished.append(result)
             if difference := _describe_difference(finished[0], result):

@@ -60,10 +60,11 @@ class _Program:
         spaces += [vars(module) for module in list(sys.modules.values()) if type(module) is types.ModuleType]
         return [space for space in spaces if Path(space.get("__file__") or "/").is_relative_to(self.bin)]
 
-    def execute(self, facts: dict, users: list[str], inputs: dict, line: _Seat | None, instead: dict) -> dict[str, bytes]:
+    def execute(self, facts: dict, users: list[str], inputs: dict, line: _Seat | None, instead: dict, on_handler: Callable | None = None) -> dict[str, bytes]:
         """Runs one ledger or read in the current folder. Returns each user's output, and the events."""
         parts = {**self.parts, **instead}
         ledger = self.library.Ledger(facts, users, self.library._Tree(), line, parts["raw"])
+        ledger._on_handler = on_handler
         # A project may still have the library of release 0.13, which knows no gate.
         gate = [parts["gate"]] if parts["gate"] else []
         self.library._execute(ledger, lambda user: inputs.get(user, b""), parts["handle"], parts["on_ledger"], parts["migrations"], parts["may_upload"], parts["jobs"], *gate)

@@ -42,12 +42,20 @@ function readEntry(folder: string, path: string): Entry {
   )
 }
 
-export function readFiles(folder: string): Files {
+/** The libraries undo these entries of the state themselves. */
+const STORES =
+  /^(kv|kv\.tree|hp-files|hp-jobs|db\.sqlite(-wal|-shm|-journal)?|migrations\.(count|sums|tokens|fingerprints|earlier))$/
+
+/** The part of the state that only a second run of the ledger can restore. */
+export const readOwnFiles = (state: string): Files => readFiles(state, (path) => !STORES.test(path))
+
+export function readFiles(folder: string, isWanted: (path: string) => boolean = () => true): Files {
   const files: Files = new Map()
   const parents = ['']
   for (const parent of parents) {
     for (const name of readdirSync(join(folder, parent)).sort()) {
       const path = join(parent, name)
+      if (!isWanted(path)) continue
       const entry = readEntry(folder, path)
       files.set(path, entry)
       if (entry.kind === 'folder') parents.push(path)

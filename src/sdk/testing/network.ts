@@ -17,7 +17,15 @@ import { UPLOAD_MARK } from '../node/uploads.ts'
 import type { TestNetwork, TestOptions, TestUser, TestValidator } from './api.ts'
 import { selectEvents } from './audience.ts'
 import { downloadFile } from './download.ts'
-import { type Files, inFolders, inTurn, readFiles, readPublicTopics, withPrivateFiles } from './folders.ts'
+import {
+  type Files,
+  inFolders,
+  inTurn,
+  readFiles,
+  readOwnFiles,
+  readPublicTopics,
+  withPrivateFiles
+} from './folders.ts'
 import { keyPairOf } from './keys.ts'
 import { type Answer, bytesOfMessage, frameRequest, parseAnswers, parseEvents, valueOrRefusal } from './messages.ts'
 import { withOtherClock } from './other-clock.ts'
@@ -41,19 +49,29 @@ interface Outcome {
   hasUsedPartyLine: boolean
 }
 
-type Undone = NonNullable<Facts['undone']>
-
-/** The program's library has abandoned an execution, to have a failed request's files undone. */
+/** A request or job has failed after writing files of its own, which only a second run without it can undo. */
 class RerunWanted extends Error {
   note = ''
 }
 
-/** The library is the program's own copy, so its error is known only by its note. */
-function asRerun(error: unknown, hasUsedPartyLine: boolean): unknown {
-  const { note } = Object(error)
-  if (typeof note !== 'string') return error
-  if (!hasUsedPartyLine) return Object.assign(new RerunWanted(), { note })
-  return new Error(
+interface Seen {
+  hasUsedPartyLine: boolean
+  /** Of the first request that has failed after such a write. */
+  note?: string
+}
+
+function watchOwnFiles(state: string, seen: Seen): (note: unknown) => void {
+  const before = readOwnFiles(state)
+  return (note) => {
+    if (!isDeepStrictEqual(before, readOwnFiles(state)))
+      seen.note ??= Buffer.from(JSON.stringify(note)).toString('base64')
+  }
+}
+
+function askForRerun({ note, hasUsedPartyLine }: Seen): void {
+  if (note === undefined) return
+  if (!hasUsedPartyLine) throw Object.assign(new RerunWanted(), { note })
+  throw new Error(
     'a request or job has failed after writing into state/, in a ledger that used the party line: check before you write'
   )
 }
@@ -378,12 +396,12 @@ export class SimulatedNetwork implements TestNetwork {
     instead: Partial<Parts> | undefined,
     privateFiles: Files[]
   ): Promise<Outcome[]> {
-    for (const undone: Undone = []; ;) {
+    for (const refusals: string[] = []; ;) {
       try {
-        return await this.#executeOnce(inputs, instead, privateFiles, undone)
+        return await this.#executeOnce(inputs, instead, privateFiles, refusals)
       } catch (error) {
         if (!(error instanceof RerunWanted)) throw error
-        undone.push({ user: '', index: 0, note: Buffer.from(error.note).toString('base64') })
+        refusals.push(error.note)
       }
     }
   }
@@ -392,7 +410,7 @@ export class SimulatedNetwork implements TestNetwork {
     inputs: Map<string, string>,
     instead: Partial<Parts> | undefined,
     privateFiles: Files[],
-    undone: Undone
+    refusals: string[]
   ): Promise<Outcome[]> {
     const users = [...this.#users.keys()].sort()
     const inputOf = (user: string): string => inputs.get(user) ?? ''
@@ -416,7 +434,7 @@ export class SimulatedNetwork implements TestNetwork {
             events: true,
             privateEvents: 1,
             order: this.#orderOf(users),
-            undone
+            refusals
           }
           const seen = { jobs: { ran: [] as string[], isBehind: false }, hasUsedPartyLine: false }
           const onJobs = (ran: string[], isBehind: boolean): void => {
@@ -426,10 +444,9 @@ export class SimulatedNetwork implements TestNetwork {
             seen.hasUsedPartyLine = true
             line.send(message)
           }
-          const job = { facts, users, inputOf, line: { ...line, send }, onLedgerError, onJobError, onJobs }
-          const outputs = await this.#program.execute(job, instead).catch((error: unknown) => {
-            throw asRerun(error, seen.hasUsedPartyLine)
-          })
+          const onHandler = () => watchOwnFiles(join(folder, 'state'), seen)
+          const job = { facts, users, inputOf, line: { ...line, send }, onLedgerError, onJobError, onJobs, onHandler }
+          const outputs = await this.#program.execute(job, instead).finally(() => askForRerun(seen))
           return { outputs, state: readFiles(join(folder, 'state')), ...seen }
         }
       }))
