@@ -14,5 +14,4 @@ for (const page of FOLDER_PAGES) {
 }
 writeFileSync(TROUBLESHOOTING, withConditionTables(readFileSync(TROUBLESHOOTING, 'utf8')))
 writeFileSync(SCHEMA, `${JSON.stringify(createConfigSchema(), null, 2)}\n`)
-for (const [name, text] of Object.entries(makeReferences()))
-  writeFileSync(new URL(`../docs/reference/${name}.md`, import.meta.url), text)
+for (const [path, text] of Object.entries(makeReferences())) writeFileSync(new URL(`../${path}`, import.meta.url), text)

@@ -37,7 +37,7 @@ const COMMANDS: Record<string, string> = {
 
 function explain(path: string, doc: string): string {
   const command = COMMANDS[path]
-  return command === undefined ? doc : `As [\`${command}\`](../reference/commands.md#${command.replace(' ', '-')}).`
+  return command === undefined ? doc : `As \`${command}\`.`
 }
 
 export function describeAdminRoutes(): string {
@@ -73,7 +73,7 @@ The node serves them on a Unix socket, which only the owner of the node's direct
 
 A POST needs the header \`Content-Type: application/json\` and a JSON object as its body. Fields with \`?\` are optional.
 In Node.js, [\`adminRequest\`](../reference/embedding.md) makes these calls, and has a type for each answer.
-The optional \`adminport\` does not serve these routes.
+Some routes do the same as [a command](../reference/commands.md). The optional \`adminport\` serves none of them.
 
 ${blocks(...sections)}
 

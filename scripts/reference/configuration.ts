@@ -63,9 +63,12 @@ ${listKeys(COMPATIBILITY_KEYS)}
 | \`/ip4/10.0.0.2/tcp/22861/p2p/ID\` | Only the node with this peer id, which \`hp-p2p id\` prints |
 | \`/ip4/10.0.0.2/tcp/22861/p2p/RELAY/p2p-circuit/p2p/ID\` | The node ID, through the relay at this address |
 
-## Proxies
+## User limits
+
+In the limits on users, an address is one IPv4 address or one IPv6 /64. \`pubmaxcpm\` counts all of a user's connections, and allows a minute's messages in one burst. The protocol has [the fixed limits](../../protocols/users.md#limits).
 
 \`pubproxies\` applies to \`pubport\` and \`hpport\`, and not to the port for peers. The node reads neither \`Forwarded\` nor the PROXY protocol.
+
 ## Open files
 
 Each connection needs open files, so a low \`ulimit -n\` lowers the limits above. With 1,024 files, a node takes only 205 connections of users and 64 of peers.

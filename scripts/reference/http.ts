@@ -58,8 +58,11 @@ const COMMON_HEADERS = new Set(
     .filter((each, index, all) => each.in === 'header' && all.indexOf(each) < index)
 )
 
-/** Another page explains these routes, so this one links to it. */
+const isStandard = ({ name }: Parameter): boolean => name === 'Range' || name.startsWith('If-')
+
+/** Another page explains these routes and parameters, so this one links to it. */
 const GUIDES: Record<string, string> = {
+  'Idempotency-Key': 'Makes the call [safe to repeat](../http.md#retrying-a-request).',
   'POST /v1/request':
     'The body is one message, or with `HP-User` and `HP-Signature` a signed batch. See [who the caller is](../http.md#who-the-caller-is).',
   'PUT /v1/upload/{name}': 'See [the guide](../integrations.md#call-the-contract).',
@@ -73,9 +76,14 @@ function describeRoute(title: string, operation: Operation, previous?: Operation
   const common = parameters.filter((each) => COMMON_HEADERS.has(each)).map(({ name }) => `\`${name}\``)
   const isLikePrevious = operation.description !== undefined && operation.description === previous?.description
   const names = parameters.map(({ name }) => `\`${name}\``).join(', ')
+  const standard = parameters.filter(isStandard).map(({ name }) => `\`${name}\``)
   const inputs = parameters
-    .filter((each) => !COMMON_HEADERS.has(each))
-    .map((each) => [`\`${each.name}\``, each.in + (each.required ? ', required' : ''), textOf(each)])
+    .filter((each) => !COMMON_HEADERS.has(each) && !isStandard(each))
+    .map((each) => [
+      `\`${each.name}\``,
+      each.in + (each.required ? ', required' : ''),
+      GUIDES[each.name] ?? textOf(each)
+    ])
   if (operation.requestBody !== undefined) inputs.unshift(['', 'body', textOf(operation.requestBody)])
   const successes = Object.entries(operation.responses).filter(([status]) => Number(status) < 400 && status !== '204')
   const isSpecial = successes.length > 1 || successes.some(([, { headers }]) => headers !== undefined)
@@ -85,6 +93,7 @@ function describeRoute(title: string, operation: Operation, previous?: Operation
     `## ${title}`,
     `${operation.summary}. ${GUIDES[title] ?? textOf(operation)}`.trim(),
     table(['Name', 'In', 'Meaning'], inputs),
+    standard.length === 0 ? '' : `These work as usual in HTTP: ${standard.join(', ')}.`,
     common.length === 0 ? '' : `[Common headers](#common-headers): ${common.join(', ')}.`,
     isSpecial ? table(['Status', 'Response'], successes.map(describeResponse)) : ''
   )

@@ -16,6 +16,10 @@ export interface Omissions {
 export const CLIENT_OMISSIONS: Omissions = {
   brief: {
     Receipt: '',
+    wsOpener: '',
+    nodeKeyTools: '',
+    webKeyTools: '',
+    RawAnswer: '',
     Home: 'The visitor’s own `address`, or null if the page must ask. `choose(address)` remembers it, and goes there.',
     KeptPage: 'The `version` of the page, and its other `files` with their hashes.',
     KeyTools: 'A signer of your own, with `createKeyPair` and `sign`.',

@@ -1,6 +1,6 @@
 /**
  * Why a user's connection was closed, as the WebSocket close code; the close reason says it in words. The comments
- * become docs/reference/user-limits.md.
+ * become protocols/close-codes.md.
  */
 export const CloseCode = {
   /** The node stops. Go to another node. */

@@ -21,7 +21,7 @@ const LIMITS: Record<keyof UserLimits, { key?: ConfigKey; code?: CloseCode }> = 
   closeMs: {}
 }
 
-export function describeUserLimits(): string {
+export function describeCloseCodes(): string {
   const keysOf = (code: number) =>
     Object.values(LIMITS)
       .flatMap((limit) => (limit.key && limit.code === code ? `\`${limit.key}\`` : []))
@@ -32,19 +32,12 @@ export function describeUserLimits(): string {
     requireDoc(codeDocs, name),
     keysOf(code)
   ])
-  return `# Users' limits and close codes
+  return `# Close codes
 
-## Limits
-
-Each node limits its own users, by \`pubmaxsize\` and [further keys of hp.cfg](../reference/configuration.md#users). An address is one IPv4 address or one IPv6 /64.
-\`pubmaxcpm\` counts all of a user's connections, and allows a minute's messages in one burst. A message larger than \`pubmaxbuffer\` is still sent if nothing else is queued.
-
-The [user protocol](../../protocols/users.md#limits) has the fixed limits, such as the timeouts. A closing handshake that takes over ${DEFAULT_USER_LIMITS.closeMs / 1000} s ends with the code 1006.
-
-## Close codes
-
-A node closes a user's WebSocket with one of these codes, and gives the reason in words. The *challenge* and the *helo* are the messages of [a login](../without-libraries.md#log-in-on-a-websocket).
+A node closes a user's WebSocket with one of these codes, and gives the reason in words. The *challenge* and the *helo* are the messages of [a login](users.md#messages).
 
 ${table(['Code', 'Meaning', 'Setting'], codes)}
+
+A closing handshake that takes over ${DEFAULT_USER_LIMITS.closeMs / 1000} s ends with the code 1006.
 `
 }
