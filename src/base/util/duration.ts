@@ -48,7 +48,7 @@ export function spellOutM(value: string): string {
 }
 
 /** True for a time such as `3.650 days`, whose point much of Europe reads as a separator of thousands. */
-export const hasThousandsPoint = (value: unknown): value is string =>
+const hasThousandsPoint = (value: unknown): value is string =>
   typeof value === 'string' && /^ *0*[1-9]\d{0,2}\.\d{3} *[a-z]+ *$/i.test(value)
 
 /** Offers both readings of a time that its author may have meant far longer than it is read. Otherwise returns null. */

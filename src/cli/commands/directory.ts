@@ -21,7 +21,7 @@ import { hasSecretName } from '../../governance/programs/left-out.ts'
 import { byPath } from '../../governance/programs/manifest.ts'
 import { readDevkitFolder } from '../devnet/devkit.ts'
 import { CliError, usageError } from '../errors.ts'
-import { readPlainHistory } from '../operator/history-option.ts'
+import { readHistory } from '../operator/history-option.ts'
 import { identify } from '../operator/identity.ts'
 import { untilSignal } from '../operator/long-task.ts'
 import { adviseOnEntry, adviseOnKey, keepOldKey, loadRekey, readAgreed } from '../operator/new-key.ts'
@@ -284,7 +284,7 @@ export function addDirectoryCommands(program: Command): void {
     .option(
       '--history <extent>',
       'ledgers to keep: "full" (default), a number, or a time such as 30d, which erases older data and which invited nodes inherit',
-      readPlainHistory
+      readHistory
     )
     .addOption(
       new Option(

@@ -7,7 +7,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { type Command, Option } from 'commander'
 import type { History } from '../../base/model/history.ts'
-import { describeSpan, durationMs, isBareM, spellOutM } from '../../base/util/duration.ts'
+import { describeSpan, durationMs } from '../../base/util/duration.ts'
 import { formatBytes, formatCount } from '../../base/util/format.ts'
 import { shellWord } from '../../base/util/shell-word.ts'
 import { isContractDir, LOG_LEVELS, loadConfig, type NodeConfig } from '../../config/index.ts'
@@ -57,7 +57,6 @@ function describeHistory({ history, base, awaitedFrom = base + 1, roundtimeMs }:
 
 /** Erasure works only if all nodes take part. */
 function warnOfHistory({ history, peersHistory }: Joined): void {
-  if (isBareM(history)) printNote(`warning: --history ${history} means minutes: in hp.cfg, ${spellOutM(history)}`)
   const limitMs = durationMs(peersHistory)
   if (limitMs === null || (durationMs(history) ?? Number.POSITIVE_INFINITY) <= limitMs) return
   printNote(

@@ -10,7 +10,7 @@ import { messageOf } from '../../base/util/thrown.ts'
 import { explainRolloutBlocker } from '../../operator/admin-api/health.ts'
 import { adminPost, adminRequest } from '../../operator/admin-api/index.ts'
 import { CliError, usageError } from '../errors.ts'
-import { readPlainHistory } from '../operator/history-option.ts'
+import { readHistory } from '../operator/history-option.ts'
 import { recoveryOption } from '../operator/recovery-option.ts'
 import { nodeAddress } from '../options.ts'
 import { addGrantOptions } from '../project/grants.ts'
@@ -136,7 +136,7 @@ export function createContainerProgram(): Command {
     .option('--key-file <path>', "the node's secret key, outside its volume", '/key/seckey')
     .option('--shared <folder>', 'a folder that all validators mount, for their public keys', '/founding')
     .option('--secrets', 'keep the keys in Kubernetes Secrets, and only a copy in the key file')
-    .option('--history <extent>', 'ledgers that a new node keeps, as for `hp-p2p new`', readPlainHistory)
+    .option('--history <extent>', 'ledgers that a new node keeps, as for `hp-p2p new`', readHistory)
     .addOption(recoveryOption())
     .addOption(
       new Option('--leave-empty', 'do not found or join a network, so that you can restore').env(

@@ -1,16 +1,15 @@
 /** Reads the option `--history` of `new` and `join`, which becomes `history` in hp.cfg. */
 import { InvalidArgumentError } from 'commander'
 import type { History } from '../../base/model/history.ts'
-import { hasThousandsPoint, isDuration, spellOutAmbiguous } from '../../base/util/duration.ts'
+import { isDuration, spellOutAmbiguous } from '../../base/util/duration.ts'
 import { HISTORY_MIN } from '../../config/index.ts'
 
 const HISTORY_MAX = 10_000_000
 
-/** Takes `6m` for minutes, as `join` always has. */
 export function readHistory(text: string): History {
-  if (hasThousandsPoint(text)) refuseAmbiguous(text)
+  const readings = spellOutAmbiguous(text)
+  if (readings !== null) throw new InvalidArgumentError(`That is ambiguous: ${readings}.`)
   if (text === 'full' || isDuration(text)) return text
-  refuseAmbiguous(text)
   const count = /^\d{1,9}$/.test(text) ? Number(text) : 0
   if (count < HISTORY_MIN || count > HISTORY_MAX) {
     throw new InvalidArgumentError(
@@ -18,14 +17,4 @@ export function readHistory(text: string): History {
     )
   }
   return count
-}
-
-export function readPlainHistory(text: string): History {
-  refuseAmbiguous(text)
-  return readHistory(text)
-}
-
-function refuseAmbiguous(text: string): void {
-  const readings = spellOutAmbiguous(text)
-  if (readings !== null) throw new InvalidArgumentError(`That is ambiguous: ${readings}.`)
 }

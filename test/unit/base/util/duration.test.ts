@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { DAY_MS, durationMs, toDuration } from '../../../../src/base/util/duration.ts'
-import { readHistory, readPlainHistory } from '../../../../src/cli/operator/history-option.ts'
+import { readHistory } from '../../../../src/cli/operator/history-option.ts'
 
 it.each([
   [90_000, ['90s', '090s', '90 seconds', '1.5min']],
@@ -29,8 +29,12 @@ it('lets no span of months or years in the calendar be longer than its duration'
   }
 })
 
-it.each([readHistory, readPlainHistory])('refuses a --history whose point may separate thousands', (read) => {
-  expect(() => read('3.650 days')).toThrow('write "3650 days", or "5256min" if')
-  for (const text of ['1.000d', ' 10.000 Hours ']) expect(() => read(text)).toThrow('ambiguous')
-  for (const text of ['1.5y', '3.65 days', '0.125d', '3650 days']) expect(read(text)).toBe(text)
+it('refuses a --history whose point may separate thousands', () => {
+  expect(() => readHistory('3.650 days')).toThrow('write "3650 days", or "5256min" if')
+  for (const text of ['1.000d', ' 10.000 Hours ']) expect(() => readHistory(text)).toThrow('ambiguous')
+  for (const text of ['1.5y', '3.65 days', '0.125d', '3650 days']) expect(readHistory(text)).toBe(text)
+})
+
+it('refuses a --history of 6m, which may mean months', () => {
+  expect(() => readHistory('6m')).toThrow('"6min" for minutes, or "6mo" for months')
 })
