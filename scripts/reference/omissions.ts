@@ -16,10 +16,6 @@ export interface Omissions {
 export const CLIENT_OMISSIONS: Omissions = {
   brief: {
     Receipt: '',
-    wsOpener: '',
-    nodeKeyTools: '',
-    webKeyTools: '',
-    RawAnswer: '',
     Home: 'The visitor’s own `address`, or null if the page must ask. `choose(address)` remembers it, and goes there.',
     KeptPage: 'The `version` of the page, and its other `files` with their hashes.',
     KeyTools: 'A signer of your own, with `createKeyPair` and `sign`.',
@@ -53,7 +49,7 @@ export const CLIENT_OMISSIONS: Omissions = {
     'OpenWebSocket'
   ],
   plainMembers: {
-    HotPocketClient: ['on', 'off', 'url', 'challenge', 'isVerifying', 'readRaw'],
+    HotPocketClient: ['on', 'off', 'url', 'challenge', 'isVerifying', 'readRaw', 'close'],
     CutOff: ['seq', 'ageMs'],
     SealOptions: ['subject'],
     UnsealOptions: ['shares'],
@@ -66,6 +62,7 @@ export const CLIENT_OMISSIONS: Omissions = {
       'openWebSocket',
       'keyTools',
       'reconnect',
+      'keepOrder',
       'notices'
     ],
     KeyPair: ['publicKey', 'secretKey'],
@@ -75,13 +72,14 @@ export const CLIENT_OMISSIONS: Omissions = {
     DownloadOptions: ['onProgress'],
     SealError: ['code'],
     Subscription: ['close'],
+    ClientEvents: ['open', 'notice'],
     ContractEvent: ['seq', 'topic', 'value', 'cursor', 'index', 'timeMs'],
-    SubscribeOptions: ['signal'],
+    SubscribeOptions: ['signal', 'timeoutMs'],
     Gap: ['code', 'reason'],
     LiveList: ['showMore', 'reread', 'close'],
     ListSnapshot: ['hasMore'],
     ListRow: ['id'],
-    LiveListOptions: ['where', 'onChange', 'rereadOn'],
+    LiveListOptions: ['where', 'onMismatch', 'onChange', 'rereadOn'],
     PageRequest: ['where'],
     LiveValue: ['reread', 'close'],
     LiveValueOptions: ['topics', 'onStale', 'onChange'],
@@ -95,6 +93,11 @@ export const CLIENT_OMISSIONS: Omissions = {
     VerifyOptions: ['validators', 'expect']
   },
   guides: {
+    fromPasskey: '../reference/browser-keys.md#passkeys',
+    keepPage: '../reference/web-template.md#an-outage',
+    verifyReceipt: '../receipts.md#check-one',
+    'SubscribeOptions.onBehind': '../reference/clients.md#verified-reads',
+    'ClientOptions.patienceMs': '../clients.md#exactly-once',
     fromRecoveryPhrase: '../reference/browser-keys.md#recovery-phrases',
     'HotPocketClient.request': '../clients.md#exactly-once',
     'HotPocketClient.subscribe': '../events.md#subscribe',
@@ -132,7 +135,8 @@ export const CONTRACT_OMISSIONS: Omissions = {
     Ledger: ['state', 'files', 'hash', 'unschedule'],
     State: ['delete', 'range'],
     Files: ['delete'],
-    TestUser: ['read', 'upload', 'download'],
+    TestNetwork: ['inspect', 'validators'],
+    TestUser: ['read', 'keyPair', 'upload', 'download'],
     RangeOptions: ['prefix'],
     Range: ['entries', 'next'],
     Database: ['exec', 'prepare'],
@@ -143,6 +147,9 @@ export const CONTRACT_OMISSIONS: Omissions = {
   },
   guides: {
     'ServeOptions.gate': '../contracts.md#keep-strangers-out-of-the-history',
+    'ServeOptions.mayUpload': '../data.md#files',
+    'TestNetwork.advanceToJob': '../jobs.md#test-a-job',
+    'TestUser.eventsOn': '../events.md#public-topics',
     'ServeOptions.jobs': '../jobs.md',
     'ServeOptions.migrations': '../data.md#migrations',
     Handler: '../contracts.md#refuse-a-request',
