@@ -58,7 +58,7 @@ async function answerBatch(): Promise<{ batch: SignedBatch; reply: Buffer; truth
 }
 
 export const callTargets = [
-  target('user-calls', 'a call is refused or submitted, and each of its requests is counted', () => {
+  target('user-calls', 'a call is refused or submitted, and counted once', () => {
     const batch = { networkId: NETWORK_ID, expiryMs: 1, nonce: new Uint8Array(16), isRaw: false, messages: MESSAGES }
     const call = Buffer.concat([ID, Uint8Array.of(1, 1), new Uint8Array(64), encodeRequestBatch(batch)])
     return {
@@ -66,7 +66,7 @@ export const callTargets = [
       errors: [],
       seeds: [call, Uint8Array.of(...ID, 0), Uint8Array.of(...ID, 2), ID],
       run: (input) => {
-        const seen = { counted: 0, requests: 0, ends: [] as string[] }
+        const seen = { counted: 0, ends: [] as string[] }
         const link: Partial<ProtocolLink> = {
           signal: new AbortController().signal,
           count: () => void seen.counted++,
@@ -75,12 +75,12 @@ export const callTargets = [
         }
         const calls = openCalls(link, ({ content, signature }) => {
           claim(signature.length === 64, 'a signature of another length was submitted')
-          seen.requests = decodeRequestBatch(content).messages.length
+          claim(decodeRequestBatch(content).messages.length > 0, 'an empty batch was submitted')
           seen.ends.push('submitted')
         })
         claim(calls.take(Buffer.concat([TAG, input])), 'a tagged message was left to be an input')
         claim(seen.ends.length === (input[4] === 0 ? 0 : 1), `a call ended ${seen.ends.length} times`)
-        claim(input.length <= 4 || seen.counted === Math.max(1, seen.requests), 'a request was not counted')
+        claim(input.length <= 4 || seen.counted === 1, `a call was counted ${seen.counted} times`)
         return seen.ends[0]
       }
     }
