@@ -170,6 +170,11 @@ export class ContractRunner {
     return this.#resident.serverMemory
   }
 
+  /** The writes that the adapted server may hold back until it is stopped. */
+  get untriedWrites() {
+    return this.#resident.untriedWrites
+  }
+
   /** Takes what the adapter of a reader has printed. Readers come and go, so the runner of the ledgers keeps their note. */
   noteAdapterRead(printed: string, { seq, program }: Execution): void {
     this.#tools.lostWrites.take(printed, seq, program?.hash)

@@ -22,6 +22,7 @@ import { rescueKeys } from './key-rescue.ts'
 import type { Monitoring } from './monitoring/index.ts'
 import type { NodeView } from './node-view.ts'
 import { checkProposalSafety } from './quorum-guard.ts'
+import { ServerRehearsals } from './server-rehearsals.ts'
 import { createAdminSource } from './status.ts'
 
 const WATCH_MS = 1000
@@ -52,9 +53,11 @@ export async function serveOperator(
   const { config, lifecycle, log, signal } = node
   lifecycle.directory.watch((problem) => lifecycle.fail(problem))
   const watches = [new StandstillWatch(node), new TimeWatch(node), new SandboxWatch(node.engine.status)]
+  const rehearsals = new ServerRehearsals(node)
   const timer = setInterval(() => {
     for (const watch of watches) watch.poll()
     node.lateness.poll(node)
+    void rehearsals.poll()
   }, WATCH_MS)
   signal.addEventListener('abort', () => {
     clearInterval(timer)

@@ -46,3 +46,8 @@ export function quorumStatus(node: NodeView): QuorumStatus {
   const missing = missingValidators(node)
   return { needed: quorumNeeded(node), present: validatorsPresent(node), validators: agreed.unl.length, missing }
 }
+
+/** True if a program runs here in a sandbox without a network. */
+export function isConfined({ engine, config }: Pick<NodeView, 'engine' | 'config'>): boolean {
+  return engine.status.contract.sandbox.active && config.contract.sandbox.network === 'none'
+}

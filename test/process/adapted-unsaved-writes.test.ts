@@ -53,6 +53,35 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
     expect(fileOf('data')).toBe('/file/one/file/two')
   })
 
+  const TOUCH = "fs.writeFileSync('touched', '')"
+
+  it.each([
+    ['the first write', ['POST /one?text=apples'], false],
+    ['a restart', ['GET /', 'POST /one?text=apples'], true]
+  ])('is awaited from %s on if it saves only a part of a write at once', async (_, messages, restarts) => {
+    const { ask, send, fileOf } = await open(ON_SIGTERM, TOUCH)
+    await ask(...messages)
+    if (restarts) await send([], { renews: true })
+    await ask('GET /', 'POST /two')
+    expect(fileOf('data')).toBe('/one?text=apples/two')
+  })
+
+  it('is not stopped for writes that it saves at once and again as it ends', async () => {
+    const { ask, send, node } = await open(ON_SIGTERM, "fs.appendFileSync('journal', url)")
+    await ask('POST /one?text=apples', 'POST /two?text=pears')
+    await send([], { renews: true })
+    await ask('POST /three?text=plums')
+    expect(node.runner.serverMemory).toBe('saved')
+  })
+
+  it('names a few writes of each route for a rehearsal', async () => {
+    const { ask, node } = await open('', "if (url === '/file') save()")
+    await ask('POST /file', 'POST /file')
+    expect(node.runner.untriedWrites).toBeNull()
+    await ask('POST /notes/1', 'POST /notes/2', 'POST /notes/3', 'POST /tags')
+    expect(node.runner.untriedWrites).toMatchObject({ isUnsaved: true, keys: { length: 2 } })
+  })
+
   it('has a short timer awaited after a GET that no read has tried', async () => {
     const { ask, fileOf } = await open('', 'setTimeout(save, 1000)')
     await ask('GET /redeem')

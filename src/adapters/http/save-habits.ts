@@ -19,6 +19,8 @@ const HABITS = [
   'wall-clock',
   /** No timer saves in time, so the server must be stopped for a save. */
   'stop',
+  /** That also holds for a request that has saved something at once. */
+  'partly',
   /** It has saved a write at once. */
   'at-once'
 ] as const
@@ -51,3 +53,7 @@ export class SaveHabits extends Set<Habit> {
     if (text !== null) writeFileSync(`${stateDir}/${HABITS_FILE}`, text)
   }
 }
+
+/** The habits in this state for which its server is stopped. */
+export const listStopHabits = (stateDir: string): Habit[] =>
+  [...SaveHabits.read(stateDir)].filter((habit) => habit === 'stop' || habit === 'partly')

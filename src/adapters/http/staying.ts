@@ -4,7 +4,8 @@
  * saves (save-habits.ts), in three ways:
  *
  * - A rehearsal. A server that has started in this ledger has no memory to lose. After its first writes it is drained and
- *   stopped, the ledger is undone, and the second run knows the result.
+ *   stopped, the ledger is undone, and the second run knows the result. For later writes, the node rehearses on a copy
+ *   (untried-routes.ts), and asks for a restart if the stop has saved there.
  * - A look ahead. After a write, the timers of the next seconds run at once. That makes the server's monotonic clock
  *   gain, so until a timer is known to save, a route gets only a few looks that find nothing.
  * - Waiting. Timers also run between requests, and the server is stopped before a restart. A write at such a time is
@@ -16,9 +17,10 @@
  * Invariant: each decision follows from the state and from the ledgers since the server's start, so nodes that have started
  * it together decide alike. A node that has restarted alone may differ, and then all restart.
  */
-import { MEMORY_LINE, type ServerMemory } from '../../base/model/server-memory.ts'
+import { formatUntried, MEMORY_LINE, type ServerMemory } from '../../base/model/server-memory.ts'
 import { running } from '../../sdk/node/ledger-secrets.ts'
 import { marks } from '../../sdk/node/marks.ts'
+import type { FileChanges } from '../changes.ts'
 import type { AdapterOptions } from '../options.ts'
 import { retries } from '../undo-request.ts'
 import { world } from '../world.ts'
@@ -26,7 +28,9 @@ import { isLogin } from './credentials.ts'
 import { DRAIN_MS, type LateWrites, mustSave, PROBE_MS, STAYS_BUSY, WALL_MS } from './late-writes.ts'
 import type { HttpRequest, HttpResponse } from './message.ts'
 import { type Habit, SaveHabits } from './save-habits.ts'
+import { SentWords } from './sent-words.ts'
 import type { WebServer } from './server.ts'
+import { UntriedRoutes } from './untried-routes.ts'
 import { isMeantToRead } from './writing-paths.ts'
 
 /** One look ahead. It covers the usual delays of a debounced save. */
@@ -41,6 +45,7 @@ const IDLE_MS_MIN = 500
 
 /** A request that the server has confirmed in this ledger. */
 interface Confirmed {
+  request: HttpRequest
   route: string
   /** False for a login or a GET, which may well have nothing to save. */
   isWrite: boolean
@@ -69,6 +74,8 @@ export class Staying {
   private readonly options: AdapterOptions
   private readonly stateDir: string
   private readonly late: LateWrites
+  readonly #words: SentWords
+  readonly #untried = new UntriedRoutes()
   #habits: SaveHabits | null = null
   #confirmed: Confirmed[] = []
   /** The looks that each route has left, in this run of the server. */
@@ -81,9 +88,10 @@ export class Staying {
   #pauseEndMs = 0
   #idleMs = IDLE_MS_MIN
 
-  constructor(options: AdapterOptions, stateDir: string, late: LateWrites) {
+  constructor(options: AdapterOptions, changes: FileChanges, late: LateWrites) {
     this.options = options
-    this.stateDir = stateDir
+    this.stateDir = changes.root
+    this.#words = new SentWords(changes)
     this.late = late
   }
 
@@ -131,6 +139,11 @@ export class Staying {
     return !isSaved && !isPage && (isWrite || this.#savesOnlyLate)
   }
 
+  #needsStop(confirmed: Confirmed): boolean {
+    const habits = this.#learnt
+    return habits.has('partly') ? !confirmed.isPage : habits.has('stop') && this.#needsSave(confirmed)
+  }
+
   /** A new program may save in another way. */
   forget(): void {
     this.#habits = new SaveHabits()
@@ -143,6 +156,8 @@ export class Staying {
   noteStart(): void {
     this.#notePause()
     this.#looks.clear()
+    this.#words.forget()
+    this.#untried.noteStart()
     this.#hasServed = this.#holdsUnsaved = false
   }
 
@@ -154,20 +169,21 @@ export class Staying {
     this.#servedAtMs = running.facts?.timems ?? 0
     this.#idleMs = IDLE_MS_MIN
     if (!mustSave(request, this.options)) {
-      this.#notePage(routeOf(request))
+      this.#notePage(request)
       return
     }
     const isOfLogin = isLogin(request, response)
     const isWrite = !isOfLogin && !isMeantToRead(this.options.reads, request)
-    const confirmed = { route: routeOf(request), isWrite, isSaved: isSaved(), message: marks.current }
+    const confirmed = { request, route: routeOf(request), isWrite, isSaved: isSaved(), message: marks.current }
     this.#confirmed.push(confirmed)
     if (isWrite && confirmed.isSaved) this.#learnt.add('at-once')
     else if (confirmed.isSaved) this.#notePause()
   }
 
-  #notePage(route: string): void {
+  #notePage(request: HttpRequest): void {
+    const route = routeOf(request)
     if (!this.isWatching || this.options.linger !== undefined || this.#looksOf(route) <= 0) return
-    this.#confirmed.push({ route, isWrite: false, isSaved: false, isPage: true, message: marks.current })
+    this.#confirmed.push({ request, route, isWrite: false, isSaved: false, isPage: true, message: marks.current })
   }
 
   /** All routes beyond the limit count as one. */
@@ -187,16 +203,23 @@ export class Staying {
   async awaitSaves(server: WebServer, isNew: boolean): Promise<boolean> {
     const [confirmed, habits] = [this.#confirmed, this.#learnt]
     if (confirmed.length === 0) return true
-    const first = confirmed.find(({ isPage }) => !isPage)
+    const watched = this.isWatching ? confirmed.filter(({ isPage }) => !isPage) : []
+    const [first] = watched
     const { hasUnsaved } = this
-    const mayRehearse = this.isWatching && isNew && retries.areOffered && !habits.has('stop')
+    for (const each of watched) if (!isUnsavedWrite(each)) this.#words.note(each.request)
+    const mayRehearse = isNew && retries.areOffered && !habits.has('stop')
     if (mayRehearse && first !== undefined && this.#findRehearsed() === undefined) await this.#rehearse(server, first)
-    if (this.isWatching && habits.has('stop') && confirmed.some((each) => this.#needsSave(each))) return false
+    if (this.isWatching && confirmed.some((each) => this.#needsStop(each))) return false
     const hasSaved = (this.isWatching || this.options.linger !== undefined) && (await this.#lookAhead(server))
     if (hasUnsaved && !hasSaved && this.#isOffered) {
       habits.add('memory')
       this.#holdsUnsaved = true
     }
+    // The timer may have saved something else.
+    if (hasSaved) for (const { request } of watched.filter(isUnsavedWrite)) this.#words.note(request)
+    const writes = watched.map((each) => ({ route: each.route, isSaved: hasSaved || !isUnsavedWrite(each) }))
+    const untried = this.#untried.choose(writes)
+    if (untried !== null && (hasUnsaved || !mayRehearse)) console.error(formatUntried(untried))
     return true
   }
 
@@ -234,6 +257,7 @@ export class Staying {
     await this.late.drain(server, async () => false)
     const findLaterSave = await this.late.watchSaves()
     await this.#runUntilSaved(isUnsaved, LAST_DRAIN_MS, DRAIN_MS)
+    const hasSavedWord = await this.#words.watch()
     await this.late.terminate(server)
     this.late.mayTakeLong = false
     const hasSaved = this.#hasServed && (await findSave()) !== null
@@ -241,6 +265,7 @@ export class Staying {
     // A write of the drain alone may be a background job. If it is a save, a look ahead can await it.
     if (hasSaved && habits.has('at-once') && (await findLaterSave()) === null) this.noteOverdue()
     if (hasSaved && this.#holdsUnsaved) habits.add('stop')
+    if (hasSaved && hasSavedWord()) habits.add('stop').add('partly')
     if (hasSaved) this.#holdsUnsaved = false
   }
 
@@ -275,9 +300,12 @@ export class Staying {
     const habits = await this.#tryTimers(server)
     const findSave = await this.late.watchSaves()
     const wasQuiet = await server.settle(this.options.timeout * 1000)
+    const hasSavedWord = await this.#words.watch()
     if (wasQuiet && !(await this.late.terminate(server))) await this.late.refuse(server, STAYS_BUSY)
     const neverSavesAtOnce = this.hasUnsaved && !this.#learnt.has('at-once')
-    if (neverSavesAtOnce && !habits.includes('timer') && (await findSave()) !== null) habits.push('stop')
+    const hasSaved = (await findSave()) !== null
+    if (hasSaved && neverSavesAtOnce && !habits.includes('timer')) habits.push('stop')
+    if (hasSaved && hasSavedWord()) habits.push('stop', 'partly')
     await server.kill()
     return await retries.undoAtEnd({ kind: 'rehearsed', habits } satisfies Rehearsed, message)
   }

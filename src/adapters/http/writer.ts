@@ -126,7 +126,7 @@ export class LedgerServer {
     const collect = async () =>
       this.#mirror.isChanged() && (await whileStopped(this.#server?.pids() ?? [], () => this.#collect()))
     this.#late = new LateWrites(options, this.#changes, collect)
-    this.#staying = new Staying(options, stateDir, this.#late)
+    this.#staying = new Staying(options, this.#changes, this.#late)
     this.#normalised = new NormalisedFiles(stateDir)
     this.#run = options.survey
       ? new ProfilingRun({

@@ -36,6 +36,7 @@ interface ReplayCommandOptions extends JsonOption, RecoveryOption, IdentityOptio
   keep?: string
   shell?: boolean
   exec?: string
+  rehearseStop?: boolean
 }
 
 const SHELL_HELP =
@@ -159,7 +160,8 @@ async function runReplay(paths: [string, ...string[]], options: ReplayCommandOpt
   const report = await runLongTask({ json: options.json === true || debug !== undefined }, async (task) => {
     const openSource = () => openLedgers(dir, task.signal)
     const config = await loadConfig(dir, { checkFiles: false })
-    const replay = (workDir: string) => replayLedgers({ ...task, config, openSource, workDir, from, to, state, debug })
+    const wanted = { from, to, state, debug, rehearsesStop: options.rehearseStop }
+    const replay = (workDir: string) => replayLedgers({ ...task, ...wanted, config, openSource, workDir })
     return await (keep === undefined ? inWorkFolder('replay', replay) : replay(await makeKeptFolder(keep, dir)))
   })
   if (options.json) printValue(report)
@@ -191,6 +193,7 @@ export function addReplayCommand(program: Command): void {
       new Option('--shell', 'open a shell in place of the contract, without a sandbox').conflicts(['exec', 'json'])
     )
     .option('--exec <command>', 'run this shell command in place of the contract, without a sandbox')
+    .addOption(new Option('--rehearse-stop', 'for the node: stop an adapted server at the end').hideHelp())
     .addOption(recoveryOption())
   addIdentityOption(command)
     .option('--json', 'print JSON')

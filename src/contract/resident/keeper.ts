@@ -7,7 +7,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { ASKS_FOR_DISK } from '../../base/model/close-watch.ts'
-import { findServerMemory, type ServerMemory } from '../../base/model/server-memory.ts'
+import { findServerMemory, findUntried, type ServerMemory, type UntriedWrites } from '../../base/model/server-memory.ts'
 import { WIRE, wireOf } from '../../base/model/wire.ts'
 import { setActiveTimeout } from '../../base/util/active-clock.ts'
 import { specOf } from '../fdlist/run.ts'
@@ -26,6 +26,8 @@ import { asShutdown, DONE } from './supervised.ts'
  * apply, which discard a half-written state.
  */
 const SHUTDOWN_MS = 6000
+/** More than an adapter names. But its server prints there too. */
+const UNTRIED_MAX = 256
 const SAVE_DISCARDED =
   'the execution in which it had saved was discarded. The writes that it had saved only then are lost'
 
@@ -49,6 +51,8 @@ interface Kept {
 type KeptState = 'current' | 'outdated' | 'invalid'
 
 export class ProcessKeeper {
+  /** What the adapter has named for a rehearsal since its server's start, and the last ledger in which it did. */
+  #untried: (UntriedWrites & { seq: number }) | null = null
   #kept: Kept | null = null
   /** What the last adapter has said of its server. It outlasts a kill, until the next start has reported the loss. */
   #memory: ServerMemory = 'none'
@@ -80,6 +84,7 @@ export class ProcessKeeper {
     }
     if (cause !== null) context.tools.lostMemory.note(cause, context.execution.seq)
     this.#memory = 'none'
+    this.#untried = null
     await this.stop()
     return await this.#start(context)
   }
@@ -92,6 +97,18 @@ export class ProcessKeeper {
     const told = findServerMemory(logs[1].tail) ?? this.#memory
     // The server prints there too, and may quote a user. That must not cost it the chance to save.
     this.#memory = told === 'none' && this.#memory !== 'none' ? 'saved' : told
+  }
+
+  get untriedWrites(): (UntriedWrites & { seq: number }) | null {
+    return this.#kept === null ? null : this.#untried
+  }
+
+  noteUntried({ logs }: ResidentProcess, seq: number): void {
+    const found = findUntried(logs[1].tail)
+    if (found === null) return
+    const earlier = this.#untried?.start === found.start ? this.#untried : found
+    const keys = [...new Set([...earlier.keys, ...found.keys])].slice(-UNTRIED_MAX)
+    this.#untried = { start: found.start, isUnsaved: earlier.isUnsaved || found.isUnsaved, keys, seq }
   }
 
   /** An adapter asks on stderr to have its copy of the state on the disk. The next process gets that. */

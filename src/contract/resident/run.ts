@@ -57,6 +57,7 @@ export class ResidentInterface {
       supervisor.settleLogs(process.logs, exit)
       if (process.isAdapter) passAdapterLog(process, context)
       if (process.isAdapter) this.#keeper.noteMemory(process)
+      if (process.isAdapter) this.#keeper.noteUntried(process, context.execution.seq)
       if (this.serverMemory !== 'none') context.tools.lostMemory.noteServing()
       this.#keeper.noteDiskRequest(process, spec)
       if (!last.isDone || supervisor.failure !== null || !shouldKeep(context)) await this.stop()
@@ -65,6 +66,10 @@ export class ResidentInterface {
 
   get serverMemory(): ServerMemory {
     return this.#keeper.serverMemory
+  }
+
+  get untriedWrites() {
+    return this.#keeper.untriedWrites
   }
 
   /** Kills the program, if it runs. No execution may be in progress. */

@@ -161,6 +161,7 @@ export type ContractStatus = Pick<
   | 'lostWrite'
   | 'lostMemory'
   | 'serverMemory'
+  | 'untriedWrites'
 >
 
 export interface PartyLineStatus {

@@ -6,19 +6,15 @@
  * command runs a program that is new to the network only in a sandbox without network, unless it gets `--unconfined`,
  * which it never gets here.
  */
-import { execFile } from 'node:child_process'
-import { join } from 'node:path'
 import type { Hash, PublicKey } from '../../base/model/index.ts'
 import { BoundedMap } from '../../base/util/collections/index.ts'
 import { tryParseJson } from '../../base/util/json.ts'
-import { PACKAGE_DIR } from '../../base/util/package.ts'
 import { describeGrantCost, findUnmetNeeds, formatNeeds } from '../../config/index.ts'
 import { AdminError, type AdminSource, type ApprovalResult } from '../admin-api/index.ts'
-import type { NodeView } from '../node-view.ts'
+import { isConfined, type NodeView } from '../node-view.ts'
+import { type CommandResult, runOwnCommand } from '../own-command.ts'
 import type { DeployReview, DeployReviews, DryRun } from '../web-console/index.ts'
 
-const PROGRAM = join(PACKAGE_DIR, 'dist', 'cli', 'bin.cjs')
-const OUTPUT_BYTES_MAX = 64 * 1024 * 1024
 /** The time limit only ends a command that hangs, so it grows with the state: by a second for each MB. */
 const timeLimitMs = (stateBytes: number): number => 30 * 60_000 + Math.ceil(stateBytes / 1000)
 const REVIEWS_KEPT = 8
@@ -32,28 +28,11 @@ interface KeptReview {
   validUntilMs: number
 }
 
-export interface CommandResult {
-  isOk: boolean
-  stdout: string
-  stderr: string
-}
-
 type DryRunCommand = (hash: Hash, option: '--no-try' | '--json') => Promise<CommandResult>
 
-/** Returns a function that runs the dry run of the node in `dir`. On SIGTERM, the command removes its copy of the state. */
+/** Returns a function that runs the dry run of the node in `dir`. */
 export function dryRunCommand(dir: string, signal: AbortSignal, stateBytes: () => number): DryRunCommand {
-  // The node's own options, such as a debugger's port, are not meant for this process.
-  const options = { maxBuffer: OUTPUT_BYTES_MAX, signal, env: { ...process.env, NODE_OPTIONS: '' } }
-  return (hash, option) =>
-    new Promise((resolve) => {
-      execFile(
-        process.execPath,
-        [PROGRAM, 'deploy', dir, hash, '--dry-run', option],
-        { ...options, timeout: timeLimitMs(stateBytes()) },
-        (error, stdout, stderr) =>
-          resolve({ isOk: error === null, stdout, stderr: stderr.trim() || (error?.message ?? '') })
-      )
-    })
+  return (hash, option) => runOwnCommand(['deploy', dir, hash, '--dry-run', option], signal, timeLimitMs(stateBytes()))
 }
 
 export class Reviews implements DeployReviews {
@@ -73,8 +52,7 @@ export class Reviews implements DeployReviews {
     this.#admin = admin
     this.#self = node.publicKey
     this.#signal = node.signal
-    this.#canConfine = () =>
-      node.engine.status.contract.sandbox.active && node.config.contract.sandbox.network === 'none'
+    this.#canConfine = () => isConfined(node)
     this.#command = command
   }
 

@@ -11,7 +11,10 @@ import { findTracingLack } from '../../helpers/tracing-lack.ts'
 
 const LONG = { ...skipFor(findTracingLack()), timeout: 600_000 }
 
-/** Its sessions live in memory. It saves /files/NAME at once, and other texts only on SIGTERM. */
+/**
+ * Its sessions live in memory. It saves /files/NAME at once, and other texts only on SIGTERM. No rehearsal shows that,
+ * because each write touches a file and has no word to look for.
+ */
 const APP = `
 const fs = require('fs')
 const sessions = new Set()
@@ -31,7 +34,7 @@ require('http').createServer(({ url, method, headers, socket }, response) => {
   }
   if (route === 'large') return response.end('x'.repeat(7e6))
   if (!sessions.has(headers.cookie)) return response.writeHead(401).end()
-  if (route === 'touch') fs.writeFileSync('touched', '')
+  if (method === 'POST') fs.writeFileSync('touched', '')
   if (method === 'POST' && route === 'files') fs.writeFileSync(text, '')
   else if (method === 'POST') notes += text
   response.end(notes)
@@ -61,7 +64,6 @@ async function open(nodes: number) {
 it('loses nothing by failed requests, a crash of one node, a backup and a clean stop', LONG, async () => {
   const { cluster, call, notes } = await open(4)
   expect(await call('GET /where')).toBe('200 read')
-  // The page starts the server, so no rehearsal finds the late save. The file makes later stops inconclusive too.
   expect([await call('GET /login'), await call('POST /login')]).toEqual(['200', '200'])
   expect([await call('POST /files/one'), await call('POST /notes/a', 1)]).toEqual(['200', '200 a'])
   expect([await call('POST /drop'), await call('POST /hang'), await call('POST /large')]).toEqual([

@@ -28,6 +28,7 @@ import { findCause } from './find-cause.ts'
 import { KeptStates } from './kept-states.ts'
 import { type AgreedLedger, type LedgerSource, readAgreed } from './ledgers.ts'
 import { describeRefusedValue, findPartyRecord } from './party-record.ts'
+import { rehearseStop } from './rehearse-stop.ts'
 import { ServerStarts } from './server-starts.ts'
 
 /** What a replay can say about a ledger, and whether the audit passes with it. */
@@ -83,6 +84,8 @@ export interface ReplayOptions {
   debug?: Intercept | undefined
   /** The programs come from somebody else's files. */
   isAudit?: boolean
+  /** Stops an adapted server after the last ledger. */
+  rehearsesStop?: boolean | undefined
   onProgress: (seq: number) => void
   signal: AbortSignal
 }
@@ -97,6 +100,8 @@ export interface ReplayReport {
   /** The end of what the contract printed, if a single ledger was replayed. */
   printed: string
   notes: string[]
+  /** The result of `rehearsesStop`, if all ledgers were confirmed. */
+  savesOnStop?: boolean | undefined
 }
 
 /** Executes agreed ledgers again in a copy of the node directory, and compares the results. */
@@ -297,6 +302,8 @@ class Replay {
       await node.state.commit(run.stateRoot)
       this.#copy.root = run.stateRoot
     }
+    if (this.#options.rehearsesStop && seq === to && this.report.ok && VERDICTS[verdict].passes)
+      this.report.savesOnStop = await rehearseStop(node, execution, this.#options.signal)
     return verdict
   }
 
@@ -335,7 +342,15 @@ class Replay {
 
   /** Takes the copy through ledgers that were judged before. Returns true if they all pass. */
   async #repeat(from: number, to: number): Promise<boolean> {
-    const options = { ...this.#options, from, to, debug: undefined, isRepeat: true, onProgress() {} }
+    const options = {
+      ...this.#options,
+      from,
+      to,
+      debug: undefined,
+      rehearsesStop: false,
+      isRepeat: true,
+      onProgress() {}
+    }
     // The copy's server has already run later ledgers, even if its state is the wanted one.
     this.#copy.root = null
     try {

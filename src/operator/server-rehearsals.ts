@@ -1,0 +1,94 @@
+/**
+ * Finds out early whether an adapted server holds writes back until it is stopped, because a kill would lose those. Only a
+ * stop shows that, and a stop logs the server's users out. So the node rehearses one on a copy: `hp-p2p replay` takes a
+ * second server through the ledgers since the real one's start, and stops it.
+ *
+ * - A rehearsal changes nothing that is agreed. If the stop has saved, the node only asks for a coordinated restart, in
+ *   which each adapter sees the same, and awaits such saves from then on. So one validator rehearses for all.
+ * - Data comes before logins. If an unsaved write is at stake and no rehearsal of this program has ever reached its end,
+ *   the real server is restarted instead.
+ */
+import { tryParseJson } from '../base/util/json.ts'
+import { pause } from '../base/util/pause.ts'
+import { orNull } from '../storage/ledger/index.ts'
+import { isConfined, type NodeView } from './node-view.ts'
+import { runOwnCommand } from './own-command.ts'
+
+const LIMIT_MS = 10 * 60_000
+const ASK_AGAIN_MS = 60_000
+/** Rehearsals beyond the first few pause for this multiple of their duration, whatever users send. */
+const PAUSE_FACTOR = 4
+const WITHOUT_PAUSE = 8
+/** A second server might reach the real one's files, its port or other services. */
+const UNCONFINED = { stdout: '', stderr: 'it runs only in a sandbox without a network' }
+
+type Node = Pick<NodeView, 'chain' | 'config' | 'engine' | 'ledgers' | 'log' | 'publicKey' | 'signal'>
+type Untried = NonNullable<NodeView['engine']['status']['contract']['untriedWrites']>
+
+/** What this node has rehearsed of one program. */
+interface Progress {
+  program: string | undefined
+  keys: Set<string>
+  count: number
+  hasSeenStop: boolean
+}
+
+export class ServerRehearsals {
+  private readonly node: Node
+  private readonly run: typeof runOwnCommand
+  #progress: Progress | null = null
+  #nextMs = 0
+
+  constructor(node: Node, run = runOwnCommand) {
+    this.node = node
+    this.run = run
+  }
+
+  /** Never rejects. */
+  async poll(): Promise<void> {
+    const { chain, engine, ledgers, log } = this.node
+    const untried = engine.status.contract.untriedWrites
+    if (untried === null || performance.now() < this.#nextMs) return
+    const { program } = chain.agreed
+    if (this.#progress === null || this.#progress.program !== program)
+      this.#progress = { program, keys: new Set(), count: 0, hasSeenStop: false }
+    const progress = this.#progress
+    if (untried.keys.every((key) => progress.keys.has(key)) || !this.#isFirstValidator()) return
+    // A ledger can be replayed once the next one has its result.
+    if (untried.seq >= ledgers.tip().seq) return engine.requestLedger()
+    for (const key of untried.keys) progress.keys.add(key)
+    const beganMs = performance.now()
+    this.#nextMs = Number.POSITIVE_INFINITY
+    await this.#rehearse(untried, progress).catch((error: Error) =>
+      log.warn(`a rehearsal has failed: ${error.message}`)
+    )
+    const pauseMs = ++progress.count < WITHOUT_PAUSE ? 0 : PAUSE_FACTOR * (performance.now() - beganMs)
+    this.#nextMs = performance.now() + pauseMs
+  }
+
+  #isFirstValidator(): boolean {
+    const { chain, engine, publicKey } = this.node
+    const { connectedValidators } = engine.status
+    return chain.agreed.unl.find((key) => key === publicKey || connectedValidators.includes(key)) === publicKey
+  }
+
+  async #rehearse({ start, seq, isUnsaved }: Untried, progress: Progress): Promise<void> {
+    const { config, engine, ledgers, log, signal } = this.node
+    const from = (await orNull(ledgers.seqOf(start))) ?? seq
+    const words = ['replay', config.dir, '--from', `${from}`, '--to', `${seq}`, '--rehearse-stop', '--json']
+    const { stdout, stderr } = isConfined(this.node) ? await this.run(words, signal, LIMIT_MS) : UNCONFINED
+    // A restart in the meantime has shown the same.
+    const isRunning = () => !signal.aborted && engine.status.contract.untriedWrites?.start === start
+    if (!isRunning()) return
+    const { savesOnStop } = (tryParseJson(stdout) ?? {}) as { savesOnStop?: boolean }
+    const needsRestart = savesOnStop ?? (isUnsaved && !progress.hasSeenStop)
+    progress.hasSeenStop ||= needsRestart || savesOnStop === false
+    const what = `a copy of the adapted server, stopped after ledger ${seq},`
+    if (savesOnStop === undefined) log.warn(`${what} could not show whether it holds writes back: ${stderr}`)
+    else log.info(`${what} had ${savesOnStop ? 'writes' : 'nothing'} left to save`)
+    while (needsRestart && isRunning()) {
+      await engine.saveServer()
+      if (isRunning()) await pause(ASK_AGAIN_MS, signal)
+    }
+  }
+}

@@ -1,0 +1,63 @@
+import { pino } from 'pino'
+import { expect, it } from 'vitest'
+import { ServerRehearsals } from '../../../src/operator/server-rehearsals.ts'
+
+function open(verdicts: (boolean | undefined)[], { isConfined = true, connected = ['c'] } = {}) {
+  const calls: string[] = []
+  const contract = { untriedWrites: null as object | null, sandbox: { active: isConfined } }
+  const status = { contract, connectedValidators: connected }
+  const saveServer = async () => {
+    calls.push('restart')
+    contract.untriedWrites = null
+  }
+  const node = {
+    publicKey: 'b',
+    chain: { agreed: { unl: ['a', 'b', 'c'], program: 'first' } },
+    config: { dir: 'node', contract: { sandbox: { network: 'none' } } },
+    engine: { status, saveServer, requestLedger: () => void calls.push('ledger') },
+    ledgers: { tip: () => ({ seq: 10 }), seqOf: async () => 3 },
+    log: pino({ level: 'silent' }),
+    signal: new AbortController().signal
+  }
+  const rehearsals = new ServerRehearsals(node as never, async (words) => {
+    calls.push(words.slice(2, 6).join(' '))
+    return { isOk: true, stdout: JSON.stringify({ savesOnStop: verdicts.shift() }), stderr: '' }
+  })
+  async function write(key: string, more = {}): Promise<string[]> {
+    contract.untriedWrites = { start: 'hash', seq: 9, isUnsaved: true, keys: [key], ...more }
+    await rehearsals.poll()
+    return calls.splice(0)
+  }
+  return { write, node, status }
+}
+
+const REPLAY = '--from 3 --to 9'
+
+it('restarts the server only if its copy has saved, and rehearses each key once for a program', async () => {
+  const { write, node } = open([false, true, false])
+  expect([await write('one'), await write('one'), await write('two')]).toEqual([[REPLAY], [], [REPLAY, 'restart']])
+  node.chain.agreed.program = 'second'
+  expect(await write('one')).toEqual([REPLAY])
+})
+
+it('asks for the ledger that has the result first', async () => {
+  const { write } = open([false])
+  expect([await write('one', { seq: 10 }), await write('one')]).toEqual([['ledger'], [REPLAY]])
+})
+
+it('restarts the real server once for an unsaved write if no copy gives a verdict', async () => {
+  const { write } = open([])
+  expect(await write('one', { isUnsaved: false })).toEqual([REPLAY])
+  expect([await write('two'), await write('three')]).toEqual([[REPLAY, 'restart'], [REPLAY]])
+})
+
+it('starts no copy outside a sandbox', async () => {
+  expect(await open([false], { isConfined: false }).write('one')).toEqual(['restart'])
+})
+
+it('leaves the work to an earlier validator for as long as that is connected', async () => {
+  const { write, status } = open([false], { connected: ['a', 'c'] })
+  expect(await write('one')).toEqual([])
+  status.connectedValidators = ['c']
+  expect(await write('one')).toEqual([REPLAY])
+})
