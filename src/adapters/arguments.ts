@@ -12,7 +12,7 @@ type Pair = [key: string, text: string]
 
 /** There may be more subcommands than a program may have arguments, so they are one text under this key. */
 const SUBCOMMAND_LIST = 'subcommandlist'
-/** Nodes of release 0.12 take only true and false for `keepreader`. */
+/** Stored programs of release 0.13 have this for `keepreader=sqlite`. */
 const KEEP_FOR_SQLITE = 'keepreaderfor=sqlite'
 /** Stored programs of release 0.12 and earlier have some options as patterns of `writes` that no request has. */
 const AS_PATTERN =
@@ -42,7 +42,7 @@ function toPairs(given: readonly string[]): Pair[] {
   return [...pairs.filter(([key]) => key !== SUBCOMMAND_LIST), ...subcommands]
 }
 
-/** Stored programs have these, and a deploy tells the operator that they end. */
+/** Stored programs have these, which today's adapter would refuse. */
 const isRetired = (pair: Pair): boolean =>
   /^(overtime|restart|inherited|keeplocks|keepcache|scratch)=|^portrule=first$/.test(pair.join('='))
 
@@ -58,7 +58,6 @@ const isUnset = (key: string, value: unknown): boolean =>
   key === 'keepreader' ? !value : Array.isArray(value) && value.length === 0 && key !== 'disposable'
 
 function encode(key: string, texts: string[]): string[] {
-  if (key === 'keepreader' && texts[0] === 'sqlite') return [KEEP_FOR_SQLITE]
   if (key === 'subcommands') return [`${SUBCOMMAND_LIST}=${texts.map(encodeURIComponent).join()}`]
   return texts.length === 0 ? [`${key}=`] : texts.map((text) => `${key}=${text}`)
 }
@@ -77,8 +76,7 @@ export function parseArguments([given, ...rest]: readonly string[]): AdaptedComm
   const name = ADAPTER_NAMES.find((each) => each === given)
   const end = rest.indexOf('--')
   if (name === undefined || end < 0 || end === rest.length - 1) return null
-  const all = toPairs(rest.slice(0, end))
-  const [retired, pairs] = [all.filter(isRetired), all.filter((pair) => !isRetired(pair))]
+  const pairs = toPairs(rest.slice(0, end)).filter((pair) => !isRetired(pair))
   if (pairs.some(([key]) => key === '')) return null
   const options: Record<string, unknown> = {}
   for (const [key, row] of OPTION_ROWS) {
@@ -89,8 +87,7 @@ export function parseArguments([given, ...rest]: readonly string[]): AdaptedComm
     if (!isUnset(key, value)) options[key] = value
   }
   const unknown = pairs.flatMap(([key, text]) => (OPTION_ROWS.has(key) ? [] : `${key}=${text}`))
-  const others = { ...(unknown.length > 0 && { unknown }), ...(retired.length > 0 && { retired }) }
-  return { name, options, words: rest.slice(end + 1), ...others }
+  return { name, options, words: rest.slice(end + 1), ...(unknown.length > 0 && { unknown }) }
 }
 
 /** Returns null for a program without an adapter. */

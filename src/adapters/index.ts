@@ -15,4 +15,4 @@ export {
   OPTION_NAMES,
   openRequestsOf
 } from './options.ts'
-export { checkAdapter, releaseOf } from './release.ts'
+export { checkAdapter, findGeneration } from './release.ts'

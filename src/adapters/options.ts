@@ -254,8 +254,6 @@ export interface AdaptedCommand {
   words: string[]
   /** The arguments with options of a later release. */
   unknown?: string[]
-  /** The keys and values of options that only an earlier adapter has. They are never passed on. */
-  retired?: [key: string, text: string][]
 }
 
 /** What to write in the place of the options of release 0.12 that are gone. */

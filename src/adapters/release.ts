@@ -1,36 +1,39 @@
-/** Tells which release a program's adapter is from, by its last line (scripts/state-versions.mjs). */
+/** Tells how old a program's adapter is. Its last line names its release (scripts/state-versions.mjs). */
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { MAY_DEFER } from './http/message.ts'
 import { ADAPTER_FILE } from './options.ts'
 
-const STATEMENT = /hp-p2p adapter, version (\d+\.\d+)\.\S+\s*$/
+const STATEMENT = /hp-p2p adapter, version (\d+)\.(\d+)\.\S+\s*$/
 const TAIL_BYTES = 128
-/** Releases 0.3 and 0.4 state no version. */
-const UNSTATED = 4
-const MINORS_PER_MAJOR = 1000
 /** An older adapter expects other things of its node, and would give wrong answers. */
 const OLDEST_SERVED = 12
 
-/** Takes a version such as 0.12.1, and returns its number as a release. */
-export function releaseOf(version: string): number {
-  const [major, minor] = version.split('.')
-  return MINORS_PER_MAJOR * Number(major) + Number(minor)
-}
+/** `old` is any before release 0.13. One of that release stops a server after each ledger, and today's lets it stay. */
+export type Generation = 'old' | 'stopping' | 'staying'
 
-/** Returns the minor version, such as 12 for release 0.12, or null if the program in `root`/bin has no adapter. */
-export async function findAdapterRelease(root: string): Promise<number | null> {
+async function readAdapter(root: string): Promise<Buffer | null> {
   const file = join(root, ADAPTER_FILE)
-  if (!existsSync(file)) return null
-  const adapter = await readFile(file)
-  const [, version] = STATEMENT.exec(adapter.subarray(-TAIL_BYTES).toString()) ?? []
-  return version === undefined ? UNSTATED : releaseOf(version)
+  return existsSync(file) ? await readFile(file) : null
 }
 
-export const isOutdatedAdapter = (release: number | null): boolean => release !== null && release < OLDEST_SERVED
+/** An adapter that names no release is the oldest. */
+function isBefore(adapter: Buffer, minor: number): boolean {
+  const [, ownMajor = '0', ownMinor = '0'] = STATEMENT.exec(adapter.subarray(-TAIL_BYTES).toString()) ?? []
+  return Number(ownMajor) === 0 && Number(ownMinor) < minor
+}
+
+/** A build between two releases has the number of the first, so its code tells the last two apart. */
+export async function findGeneration(root: string): Promise<Generation> {
+  const adapter = await readAdapter(root)
+  if (adapter === null || isBefore(adapter, 13)) return 'old'
+  return adapter.includes(MAY_DEFER) ? 'staying' : 'stopping'
+}
 
 /** Returns why a node serves no users through the program in `root`/bin, or null. Users see this text. */
 export async function checkAdapter(root: string): Promise<string | null> {
-  if (!isOutdatedAdapter(await findAdapterRelease(root))) return null
+  const adapter = await readAdapter(root)
+  if (adapter === null || !isBefore(adapter, OLDEST_SERVED)) return null
   return `the program's adapter is older than release 0.${OLDEST_SERVED}: the operators must deploy its project again`
 }

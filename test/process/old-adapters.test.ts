@@ -91,7 +91,7 @@ it(
     const isNewest = async () => wireOf((await adminRequest(nodes[0], '/v1/config')).agreed) === WIRE.newest
     await waitUntil('the newest wire version', isNewest)
     expect(await post(network, ...paths, '/later')).toEqual(oldAdapter)
-    const stopped = { code: 1, stderr: expect.stringContaining('"hashkeys": false') }
+    const stopped = { code: 1, stderr: expect.stringMatching(/"shutdown": true.*"keepreader".*"hashkeys": false/s) }
     expect(await callCli(['deploy', ...nodes, project])).toMatchObject(stopped)
     expect(await callCli(['deploy', ...nodes, project, '--accept-defaults', '--wait', '200'])).toMatchObject({
       code: 0

@@ -2,10 +2,9 @@
  * Stops `deploy`, `dev` and `devnet` from replacing a program by one with other defaults of the adapter, until the operator
  * has seen the changes and has confirmed them.
  */
-import { adaptedOf, releaseOf } from '../../adapters/index.ts'
-import { VERSION } from '../../base/util/package.ts'
+import { adaptedOf, findGeneration } from '../../adapters/index.ts'
 import { CliError } from '../errors.ts'
-import { describeChangedDefaults, findRelease } from '../project/adapters/changed-defaults.ts'
+import { describeChangedDefaults } from '../project/adapters/changed-defaults.ts'
 import { printable, printNote } from '../terminal/output.ts'
 
 export interface ConfirmOptions {
@@ -19,16 +18,16 @@ interface Program {
   findRoot?: () => Promise<string>
 }
 
-async function withRelease({ args, findRoot }: Program) {
+async function withGeneration({ args, findRoot }: Program) {
   const command = adaptedOf({ args })
   if (command === null) return null
-  return { ...command, release: findRoot ? await findRelease(await findRoot()) : releaseOf(VERSION) }
+  return { ...command, generation: findRoot ? await findGeneration(await findRoot()) : ('staying' as const) }
 }
 
 /** A dry run and a confirmed deploy only print the changes. */
 export async function confirmDefaults(current: Program, next: Program, options: ConfirmOptions): Promise<void> {
-  const old = await withRelease(current)
-  const now = old && (await withRelease(next))
+  const old = await withGeneration(current)
+  const now = old && (await withGeneration(next))
   const changes = old && now ? describeChangedDefaults(old, now) : []
   if (changes.length === 0) return
   printNote('The new adapter changes how the program runs:')

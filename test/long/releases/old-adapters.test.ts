@@ -48,7 +48,7 @@ it('serves no users through an adapter of 0.11, until the project is deployed ag
   }
   expect(await listCodes()).toContain('adapter-outdated')
 
-  expect(await deploy(project)).toMatchObject({ code: 1, stderr: expect.stringContaining('"entropy": false') })
+  expect(await deploy(project)).toMatchObject({ code: 1, stderr: expect.stringContaining('older than release 0.13') })
   expect(await deploy(project, '--accept-defaults')).toMatchObject({ code: 0 })
   for (const method of ['GET', 'POST']) expect(await ask(method)).toEqual([200, 'served'])
   expect(await listCodes()).not.toContain('adapter-outdated')

@@ -1,80 +1,63 @@
 /** What a deploy must tell its operator, given the adapter in force and its arguments. */
+import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { parseArguments } from '../../../src/adapters/arguments.ts'
-import { checkOption } from '../../../src/adapters/options.ts'
+import { ADAPTER_FILE, checkOption } from '../../../src/adapters/options.ts'
+import { findGeneration, type Generation } from '../../../src/adapters/release.ts'
+import { PACKAGE_DIR } from '../../../src/base/util/package.ts'
 import { type Adapted, describeChangedDefaults } from '../../../src/cli/project/adapters/changed-defaults.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { writeTree } from '../../helpers/trees.ts'
 
-const TODAY = 14
-const adapted = (line: string, release = TODAY): Adapted => ({
+const adapted = (line: string, generation: Generation = 'staying'): Adapted => ({
   ...parseArguments([...line.split(' '), '--', 'app'])!,
-  release
+  generation
 })
 
-const INHERITED = 'http writes=/#inherited= writes=/#inherited=*.log writes=/#inherited=table:hits'
-const [HOME, VERBATIM, ENTROPY, TIMES] = ['home', 'verbatim', 'entropy', 'times'].map((key) => `"${key}": false`)
-const [SHUTDOWN, READER, PROXY] = ['"shutdown": true', '"keepreader": "sqlite"', '"localproxy": true']
-const CHOSEN = 'http shutdown=false keepreader=true disposable= localproxy=false'
-const [LINES, LINGER] = ['"lines": true', '"linger": 1000']
-const [HIDDEN_CACHE, CACHE, DELETES] = ['[".cache/",', '["cache/",', 'DELETES state/a, state/db/log on']
+const [HOME, VERBATIM, TIMES, KEYS] = ['home', 'verbatim', 'times', 'hashkeys'].map((key) => `"${key}": false`)
+const [OLD, SHUTDOWN, READER] = ['older than release 0.13', '"shutdown": true', '"keepreader": true']
 const LOCAL = 'data=bin/db/ local=state/a local=bin/db/log local=bin/tmp/'
 
-const CASES: [release: number, old: string, now: string, named: (string | undefined)[]][] = [
-  [4, 'http', 'http', [READER, '["__pycache__/","*.log"]', PROXY, 'LMDB', '"port"', HOME, VERBATIM, ENTROPY]],
-  [6, 'http', CHOSEN, ['LMDB', VERBATIM, ENTROPY]],
-  [9, 'http', CHOSEN, ['LMDB', ENTROPY]],
-  [11, 'http', CHOSEN, [ENTROPY]],
-  [12, 'http', 'http', [READER, '["cache/",".cache/","__pycache__/","*.log"]', PROXY]],
-  [12, 'http', CHOSEN, []],
-  [12, 'http shutdown=true restart=true disposable=', 'http disposable= keepreader=true', [SHUTDOWN, PROXY]],
-  [12, 'http shutdown=false', CHOSEN, ['LOST unless "linger"']],
-  [12, INHERITED, 'http', [READER, '"disposable": ["*.log","table:hits"]', PROXY]],
-  [12, 'http keeplocks=true portrule=first', CHOSEN, ['LMDB', '"port"']],
-  [12, 'http home=false times=false verbatim=false', CHOSEN, [HOME, VERBATIM, TIMES]],
-  [12, 'http home=false verbatim=false', `${CHOSEN} home=false verbatim=true`, []],
-  [13, 'http shutdown=false', 'http hashkeys=true keepreader=true', ['"hashkeys": false']],
-  [14, 'http', 'http hashkeys=true', ['"hashkeys": false']],
-  [13, 'http', 'http hashkeys=false writes=/*', [SHUTDOWN]],
-  [14, 'http', 'http hashkeys=false', []],
-  [13, 'http', 'http hashkeys=false keepreader=true', [SHUTDOWN]],
-  [13, 'http shutdown=false', 'http hashkeys=false', [READER]],
-  [13, 'http', 'http hashkeys=false shutdown=true', []],
-  [13, 'stdio', 'http hashkeys=true', []],
-  [5, 'stdio', 'http', [HOME, TIMES]],
-  [10, `stdio ${LOCAL}`, `stdio ${LOCAL}`, [DELETES, LINES, CACHE, LINGER, TIMES]],
-  [11, 'stdio scratch=true stderr=true', 'stdio stderr=true', [LINES, CACHE, LINGER, '"stdout": false', TIMES]],
-  [12, 'stdio', 'stdio', [LINES, CACHE, LINGER]],
-  [12, `stdio ${LOCAL}`, `stdio lines=false linger=0 disposable= ${LOCAL}`, [DELETES]],
-  [
-    12,
-    `stdio input=stdin scratch=false ${LOCAL}`,
-    `stdio input=stdin ${LOCAL}`,
-    [DELETES, LINES, CACHE, LINGER, TIMES]
-  ],
-  [12, `stdio scratch=true ${LOCAL}`, `stdio ${LOCAL}`, [LINES, HIDDEN_CACHE, LINGER]],
-  [12, `stdio input=arguments ${LOCAL}`, `stdio input=arguments ${LOCAL}`, [LINES, HIDDEN_CACHE, LINGER]],
-  [12, 'stdio scratch=true writes=/#keepcache=true', 'stdio', [LINES, CACHE, LINGER]]
+const CASES: [generation: Generation, old: string, now: string, named: (string | undefined)[]][] = [
+  ['old', 'http', 'http', [OLD, READER]],
+  ['old', 'http shutdown=true restart=true', 'http keepreader=true', [OLD, SHUTDOWN]],
+  ['old', 'http shutdown=false', 'http shutdown=false keepreader=true', [OLD, 'LOST']],
+  ['old', `stdio ${LOCAL}`, `stdio ${LOCAL}`, [OLD, 'DELETES state/a, state/db/log on']],
+  ['old', 'stdio', 'http', [OLD]],
+  ['stopping', 'http hashkeys=true', 'http hashkeys=true', [SHUTDOWN, READER]],
+  ['stopping', 'http home=false times=false verbatim=false', 'http shutdown=true', [HOME, VERBATIM, TIMES]],
+  ['stopping', 'http home=false verbatim=false', 'http shutdown=true home=false verbatim=true', []],
+  ['stopping', 'http shutdown=false', 'http hashkeys=true keepreader=true', [KEYS]],
+  ['stopping', 'http', 'http hashkeys=false writes=/*', [SHUTDOWN]],
+  ['stopping', 'http', 'http hashkeys=false keepreader=true', [SHUTDOWN]],
+  ['stopping', 'http shutdown=false', 'http hashkeys=false', [READER]],
+  ['stopping', 'stdio', 'http hashkeys=true', []],
+  ['stopping', `stdio ${LOCAL}`, `stdio ${LOCAL}`, []],
+  ['staying', 'http', 'http hashkeys=true', [KEYS]],
+  ['staying', 'http', 'http hashkeys=false', []]
 ]
 
-it.each(CASES)('over release 0.%i with "%s", a deploy of "%s" names %j', (release, old, now, named) => {
-  const changes = describeChangedDefaults(adapted(old, release), adapted(now))
+it.each(CASES)('over an adapter that is %s with "%s", a deploy of "%s" names %j', (generation, old, now, named) => {
+  const changes = describeChangedDefaults(adapted(old, generation), adapted(now))
   expect(changes).toEqual(named.map((words) => expect.stringContaining(words!)))
   // It stops only once, and not for a program that runs as the one in force does.
   expect(describeChangedDefaults(adapted(now), adapted(now))).toEqual([])
-  expect(describeChangedDefaults(adapted(old, release), adapted(old, release))).toEqual([])
+  expect(describeChangedDefaults(adapted(old, generation), adapted(old, generation))).toEqual([])
 
   // Each option that it shows is valid, and settles its change.
   for (const change of changes) {
-    const [, key, json] = /set "(\w+)": (true|false|1000|"sqlite"|\[.*\])/.exec(change) ?? []
+    const [, key, json] = /set "(\w+)": (true|false)/.exec(change) ?? []
     if (key === undefined || json === undefined) continue
     const kept = { ...adapted(now), options: { ...adapted(now).options, [key]: JSON.parse(json) } }
     expect(checkOption(key, JSON.parse(json))).toBeNull()
-    expect(describeChangedDefaults(adapted(old, release), kept)).toEqual(changes.filter((each) => each !== change))
+    expect(describeChangedDefaults(adapted(old, generation), kept)).toEqual(changes.filter((each) => each !== change))
   }
 })
 
-it('names both changes of a server with no options from release 0.14 on, and `shutdown` settles both', () => {
-  const describe = (now: string, release: number) =>
-    describeChangedDefaults(adapted('http hashkeys=true', 13), adapted(`http hashkeys=true${now}`, release))
-  expect(describe('', 14)).toEqual([expect.stringContaining(SHUTDOWN), expect.stringContaining(READER)])
-  expect([describe(' shutdown=true', 14), describe('', 13)]).toEqual([[], []])
+it("tells today's adapter from that of the last release, although both may name the same version", async () => {
+  const built = readFileSync(`${PACKAGE_DIR}/dist/program/hp-adapter.mjs`, 'utf8')
+  const named = (version: string) => `//! hp-p2p adapter, version ${version}\n`
+  const find = async (text: string) => findGeneration(writeTree(await makeTempDir(), { [ADAPTER_FILE]: text }))
+  const texts = [built, built + named('0.13.0'), built + named('1.0.0'), named('0.13.0'), named('0.12.1'), '']
+  expect(await Promise.all(texts.map(find))).toEqual(['staying', 'staying', 'staying', 'stopping', 'old', 'old'])
 })

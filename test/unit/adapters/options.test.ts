@@ -46,7 +46,7 @@ describe("an adapter's arguments", () => {
 
   it('keep the other options beside retired ones, which they do not pass on', () => {
     const command = parse('keeplocks=true maxbody=8 portrule=first scratch=false writes=/#keepcache=true')!
-    expect([command.options, command.retired?.length, command.unknown]).toEqual([{ maxbody: 8 }, 4, undefined])
+    expect([command.options, command.unknown]).toEqual([{ maxbody: 8 }, undefined])
     expect(toArguments(command)).toEqual(['http', 'maxbody=8', '--', 'app'])
   })
 

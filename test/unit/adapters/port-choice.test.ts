@@ -43,9 +43,8 @@ it('gives users no port that a deploy has added to the command', async () => {
   expect(await choose(['app', '--port=9090'], ['app', '-v', '--port=9090'], [8080, 9090])).toBe(9090)
 })
 
-it('keeps the choice in a deploy of only a new adapter, unless the one in force takes the first port', async () => {
+it('keeps the choice in a deploy of only a new adapter, unless the one in force may choose otherwise', async () => {
   const ruleOver = async (old: Parameters<typeof deployOver>[0]) => (await deployOver(old, {})).options.portrule
-  const olds = [{ release: 12 }, { options: { portrule: 'lowest' as const } }, {}, { release: 4 }]
-  expect(await Promise.all(olds.map(ruleOver))).toEqual(['lowest', 'lowest', undefined, undefined])
-  expect(await ruleOver({ release: 12, unknown: ['portrule=first'] })).toBeUndefined()
+  const olds = [{ release: 13 }, { options: { portrule: 'lowest' as const } }, {}, { release: 12 }, { release: 4 }]
+  expect(await Promise.all(olds.map(ruleOver))).toEqual(['lowest', 'lowest', undefined, undefined, undefined])
 })

@@ -6,9 +6,9 @@
  */
 import { adaptedOf, toArguments } from '../../../adapters/arguments.ts'
 import { ADAPTER_FILE } from '../../../adapters/options.ts'
+import { findGeneration } from '../../../adapters/release.ts'
 import { WIRE } from '../../../base/model/wire.ts'
 import type { ContractManifest } from '../../../governance/programs/manifest.ts'
-import { choosesFirstPort, findRelease } from './changed-defaults.ts'
 import { choosePortRule, type Program } from './port-rule.ts'
 import { beginTimes, type Network } from './times-rule.ts'
 
@@ -28,7 +28,7 @@ export async function addDeployOptions(
   const keepsKeys = hashkeys === true && network.wireVersion < WIRE.hashedKeys
   const now = keepsKeys ? { ...built, options: unhashed } : built
   const { begins, notes } = await beginTimes(now, old, network)
-  const isComparable = old !== null && !choosesFirstPort({ ...old, release: await findRelease(network.dir) })
+  const isComparable = (await findGeneration(network.dir)) !== 'old'
   const portrule = choosePortRule(next, current, isComparable)
   const { portrule: _, ...own } = now.options
   const options = { ...own, ...(begins && { times: true }), ...(portrule && { portrule }) }
