@@ -22,7 +22,7 @@ export { birthOf, HAS_PROC, isAlive, orElse, readRecord, withDescendants } from 
 const OWN_HOSTS = '127.0.0.1 localhost contract\n'
 const LISTENING = '0A'
 const FOLDER = /^hp-adapter-(\d+)-\w{6}$/
-export const FIXED_FOLDER = '/tmp/hp-adapter'
+const FIXED_FOLDER = '/tmp/hp-adapter'
 
 /** True if nobody outside this contract can connect to its loopback. */
 export const hasOwnNetwork = (): boolean => readText('/etc/hosts') === OWN_HOSTS
@@ -137,20 +137,6 @@ export function listMappedPaths(pids: number[], writable?: 'now' | 'ever'): stri
       writable === 'ever' && orElse(() => fs.lstatSync(`/proc/${pid}/map_files/${range}`).mode & 0o200, 1)
     return found.flatMap(([, range, right, path = '']) => (!writable || right === 'w' || mayWrite(range) ? path : []))
   })
-}
-
-/** For each path below the folder that these processes hold, whether they all only append. Null without /proc. */
-export function listHolds(pids: number[], folder: string): Map<string, 'appending' | 'other'> | null {
-  if (!HAS_PROC) return null
-  const prefix = `${fs.realpathSync(folder)}/`
-  const holds = new Map<string, 'appending' | 'other'>()
-  const add = (path: string, isAppending: () => boolean): void => {
-    const inner = path.slice(prefix.length)
-    if (path.startsWith(prefix) && holds.get(inner) !== 'other') holds.set(inner, isAppending() ? 'appending' : 'other')
-  }
-  for (const { path, flags } of listOpenFiles(pids) ?? []) add(path, () => (flags() & fs.constants.O_APPEND) !== 0)
-  for (const path of listMappedPaths(pids)) add(path, () => false)
-  return holds
 }
 
 export interface TcpListener {

@@ -205,11 +205,6 @@ export class Mirror {
     })
   }
 
-  /** True if this path of the state has a link in the mirror, or would get one at a start, although `data` does not name it. */
-  isCompanion(path: string): boolean {
-    return this.#isCompanion(parentOf(path), basename(path)) && !this.#data.some((each) => innerPathOf(each) === path)
-  }
-
   /** For `check`: what the program has written beside its code, other than data. Folders end with a slash. */
   survey(): string[] {
     const now = this.#bin === undefined ? this.#profiled : this.#listAll(this.#bin)

@@ -126,9 +126,9 @@ export const OPTIONS = {
   /** With `false`, `stderr` never shows a failed command's standard output. */
   stdout: { ...SWITCH, adapter: 'stdio' },
   /**
-   * Sends every GET to a server for reads first, also with a cookie, and keeps those servers running when the state
-   * changes. Logins must then be in the state. `"sqlite"` is right for a server that caches no rows of its
-   * SQLite databases, and `true` for one that caches no files either.
+   * Sends every GET to a server for reads first, also with a cookie, which keeps pages out of the ledgers. Logins must then
+   * be in the state. Those servers stay when only SQLite databases change, so they must cache no rows. Any other change
+   * restarts them. `"sqlite"` means `true`.
    */
   keepreader: {
     ...SWITCH,
@@ -259,7 +259,7 @@ export interface AdaptedCommand {
 /** What to write in the place of the options of release 0.12 that are gone. */
 const REPLACED = new Map([
   ['overtime', 'remove it, because the adapter finds out when a server saves'],
-  ['restart', 'remove it, and in the place of false set "keepreader": "sqlite"'],
+  ['restart', 'remove it, and in the place of false set "keepreader": true'],
   ['scratch', 'remove it, because a read may always write scratch files']
 ])
 

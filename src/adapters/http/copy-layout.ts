@@ -10,8 +10,6 @@ const AGREED_STATE = '/hp-agreed-state'
  * the same paths as in ledgers. Undefined without a sandbox.
  */
 export const agreedStateDir = IS_SANDBOXED && fs.existsSync(AGREED_STATE) ? AGREED_STATE : undefined
-/** The folder on the disk in which a command's read may write on a node of release 0.12. */
-export const READ_ROOM = '/hp-read-room'
 /** Each server for reads has a copy, so a large store of media is not copied whole. Databases always are. */
 const OTHER_BYTES_MAX = 1024 ** 3
 /** A file takes at least this much room. */
@@ -68,7 +66,7 @@ function isSorted(folder: string, names: string[]): boolean {
  * Makes a tree in memory list its entries sorted by bytes, as the server for ledgers sees them. tmpfs lists entries in
  * the order in which they have got their names, or in the reverse of that, depending on the kernel.
  */
-export function sortListings(folder: string, isDeep = true): void {
+export function sortListings(folder: string): void {
   if (!isInMemory(folder)) return
   const aside = `${folder}/${randomUUID()}`
   const entries = fs.readdirSync(folder, { withFileTypes: true })
@@ -79,7 +77,7 @@ export function sortListings(folder: string, isDeep = true): void {
       fs.renameSync(aside, `${folder}/${name}`)
     }
   }
-  for (const entry of entries) if (isDeep && entry.isDirectory()) sortListings(`${folder}/${entry.name}`)
+  for (const entry of entries) if (entry.isDirectory()) sortListings(`${folder}/${entry.name}`)
 }
 
 /** Nothing changes the order of a disk. The usual calls of Node.js, Go and PHP sort by themselves, and Python's do not. */

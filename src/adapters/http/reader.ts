@@ -8,14 +8,13 @@
  * timer, and a short one is awaited (read-timers.ts).
  *
  * Nothing tells what a server remembers, so it restarts when a ledger or a read has changed its data. With the option
- * `keepreader`, the project says what it does not cache, and the copy is put right while the server is paused.
+ * `keepreader`, the project says that it caches no rows, so SQLite databases are put right while the server is paused.
  */
-import { dirname } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { isReaderTable, nextFileTime } from '../changes.ts'
 import { isDatabaseLog } from '../database-logs.ts'
 import { LocalFiles } from '../local.ts'
-import { listHolds, listOpenFiles } from '../machine.ts'
+import { listOpenFiles } from '../machine.ts'
 import { Mirror } from '../mirror.ts'
 import { type AdapterOptions, disposableOf, maySaveAnyTime } from '../options.ts'
 import { asStart, markFailedStart, warnOperator } from '../program.ts'
@@ -24,7 +23,7 @@ import { agreedStateDir, isNearlyFull } from './copy-layout.ts'
 import { setsFirstCookie } from './credentials.ts'
 import { type Change, findEntry, nameOf } from './disposable.ts'
 import { exchange, type Miss } from './exchange.ts'
-import { hasOnlyNewChangeTime, type Write } from './folder-watch.ts'
+import { hasOnlyNewChangeTime } from './folder-watch.ts'
 import { FIRST_PART, type Header, type HttpRequest, SAVES_LATE, STARTING, WRITES } from './message.ts'
 import { fetchPart, type Part, type Send } from './parts.ts'
 import { ReadTimers } from './read-timers.ts'
@@ -77,7 +76,6 @@ const TOO_LARGE = 'this request needs a ledger, and its response is too large fo
 const refuseForPort = (): Buffer => ownResponse(405, NO_PORT, WRITES, encodeNames(WROTE, []))
 
 type Findings = Required<Pick<ReadFacts, 'changes' | 'touched' | 'stray' | 'isBusy'>>
-type Hold = 'appending' | 'other' | undefined
 
 export class ReadServer {
   private readonly words: readonly string[]
@@ -91,8 +89,7 @@ export class ReadServer {
   readonly #timers: ReadTimers
   #server: WebServer | null = null
   #writable: WritableFiles | null = null
-  /** What the server's start has written, or null until that has ended. */
-  #ofStart: Set<string> | null = null
+  #hasStarted = false
   /** The version of the state that the copy knows of. */
   #version: string | null = null
   readonly #reported = new Set<string>()
@@ -101,6 +98,8 @@ export class ReadServer {
   #isMirrorChanged = false
   /** True if this run of the server has changed something that is not disposable. */
   #hasChangedData = false
+  /** True if a file of this run's copy differs from the state, other than a database or a read's disposable log. */
+  #hasOtherFiles = false
   /** True once a read has needed a ledger. From then on, the writes of timers must not be blamed on the next read. */
   #writesData = false
   /** False if nobody misses what the last request saves late: a ledger has got it too, or it is excepted. */
@@ -133,7 +132,7 @@ export class ReadServer {
 
   /** True if a read would need no start. */
   get isCurrent(): boolean {
-    return this.#ofStart !== null && this.#copy.changed.size === 0 && !this.#hasChangedData
+    return this.#hasStarted && this.#copy.changed.size === 0 && !this.#hasChangedData
   }
 
   /** @param changed what the node knows of the changes since an earlier version */
@@ -161,7 +160,7 @@ export class ReadServer {
       return ownResponse(503, this.#portDoubt)
     }
     await this.#follow()
-    const wasListening = this.#ofStart !== null
+    const wasListening = this.#hasStarted
     const server = this.#server ?? (await asStart(() => this.#start()))
     try {
       if (server === null || !(await server.waitUntilListening(endMs - performance.now())))
@@ -199,8 +198,7 @@ export class ReadServer {
     await this.#server?.kill()
     this.#server = null
     this.#timers.forgetThreads()
-    this.#isMirrorChanged = this.#wasBusy = this.#mayLoseSave = false
-    this.#ofStart = null
+    this.#hasStarted = this.#isMirrorChanged = this.#hasOtherFiles = this.#wasBusy = this.#mayLoseSave = false
   }
 
   #checkPort(): void {
@@ -330,8 +328,7 @@ export class ReadServer {
     if (server === null) return
     if (!keepreader && copy.changed.size > 0) return await this.stop()
     // A server that is still starting is not restarted for a changed database, or a slow one might never finish.
-    if (this.#ofStart === null)
-      return [...copy.changed].every((path) => copy.databaseOf(path)) ? undefined : this.stop()
+    if (!this.#hasStarted) return [...copy.changed].every((path) => copy.databaseOf(path)) ? undefined : this.stop()
     // A second look would double the cost of a read. What it would have found is found after this read.
     const mayHaveWritten = this.#writesData || this.#timers.hasRunOut
     const isSeen = this.#cleanAtMs !== null && (!mayHaveWritten || performance.now() - this.#cleanAtMs < LOOK_MS)
@@ -346,7 +343,7 @@ export class ReadServer {
     // What is disposable may stay, since the next change of the state ends this server.
     if (!keepreader) return copy.writes.clear()
     const pids = server.pids()
-    if (!(await whileStopped(pids, () => this.#repair(pids)))) await this.stop()
+    if (!(await whileStopped(pids, () => this.#refresh(pids)))) await this.stop()
     await nextFileTime()
   }
 
@@ -363,47 +360,24 @@ export class ReadServer {
     )
   }
 
-  /** Puts the copy right under a paused server. Returns false if that must restart instead. */
-  #repair(pids: number[]): boolean {
+  /** Puts the databases right under a paused server. Returns false if that must restart instead. */
+  #refresh(pids: number[]): boolean {
     const copy = this.#copy
-    const isOther = (path: string) => copy.databaseOf(path) === null && !this.#local.has(path)
-    const paths = [...copy.writes.keys(), ...copy.changed]
+    const paths = [...copy.writes.keys(), ...copy.changed].filter((path) => !this.#local.has(path))
+    const isOwnLog = (path: string) => path.endsWith('.log') && this.#isDisposable(path) && !copy.changed.has(path)
+    this.#hasOtherFiles ||= paths.some((path) => copy.databaseOf(path) === null && !isOwnLog(path))
+    // A page that a read has cached may stay, but only while the data stays too.
+    if (this.#hasOtherFiles && (copy.changed.size > 0 || this.#hasChangedData)) return false
     const databases = [...new Set(paths.flatMap((path) => copy.databaseOf(path) ?? []))]
-    const holds = paths.some(isOther) ? listHolds(pids, copy.dir) : new Map<string, never>()
     const open = databases.length > 0 ? listOpenFiles(pids) : []
-    if (holds === null || open === null || !copy.hasRoomFor([...copy.changed])) return false
-    const undone = [...copy.writes.values()].filter((write) => !this.#mayStay(write, holds.get(write.path)))
-    // A folder comes before its content.
-    const restored = [...new Set([...undone.map(({ path }) => path), ...copy.changed])].filter(isOther).sort()
-    if (!restored.every((path) => this.#canReplace(path, holds.get(path)))) return false
+    if (open === null || !copy.hasRoomFor(databases)) return false
     if (!databases.every((path) => copy.canRefresh(path) && copy.refresh(path, open))) return false
-    for (const path of restored) copy.restore(path, holds.has(path))
-    const folders = new Set(restored.map(dirname).filter((folder) => folder === '.' || copy.agreed.has(folder)))
-    for (const folder of folders) copy.sortListing(folder)
-    for (const path of [...restored, ...databases]) this.#byStart.paths.delete(path)
-    this.#writable?.follow(restored, true)
+    for (const path of databases) this.#byStart.paths.delete(path)
     copy.times.repair(copy.watch)
     copy.writes.clear()
     copy.changed.clear()
+    this.#hasChangedData = false
     return true
-  }
-
-  /** A disposable log or new folder is left as a read has made it, because the server may rely on it. */
-  #mayStay({ path, before, after }: Write, hold: Hold): boolean {
-    if (after?.isDirectory()) return before === undefined && this.#isDisposable(`${path}/`)
-    const hasGrown = before !== undefined && before.ino === after?.ino && after.size > before.size
-    return this.#isDisposable(path) && (hold === 'appending' || (hasGrown && this.#ofStart?.has(path) === true))
-  }
-
-  /** The state lacks what the start has written, unless a ledger has written it too. */
-  #canReplace(path: string, hold: Hold): boolean {
-    const { watch, agreed, links, changed } = this.#copy
-    const [own, wanted] = [watch.entries.get(path), agreed.get(path)]
-    const isDisposable = this.#isDisposable((own ?? wanted)?.isDirectory() ? `${path}/` : path)
-    if (this.options.keepreader !== true && !isDisposable) return false
-    if (own && wanted ? own.isDirectory() !== wanted.isDirectory() : this.#mirror.isCompanion(path)) return false
-    const isFree = hold === undefined || (hold === 'appending' && isDisposable && wanted !== undefined)
-    return isFree && !links.has(path) && (changed.has(path) || !this.#ofStart?.has(path))
   }
 
   /** Returns null if the copies are not complete yet. */
@@ -438,7 +412,7 @@ export class ReadServer {
     const changed = (await this.#observe(server)).changes.map(({ path }) => path)
     const isPlainData = (path: string) => !path.endsWith('/') && !copy.databaseOf(path) && !this.#isDisposable(path)
     this.#byStart.record(changed, changed.some(isPlainData))
-    this.#ofStart = new Set(copy.writes.keys())
+    this.#hasStarted = true
     copy.times.noteFolders(copy.agreed)
     this.#isMirrorChanged = this.#hasChangedData = false
     copy.writes.clear()

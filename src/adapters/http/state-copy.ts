@@ -3,7 +3,7 @@
  * there, and then on the disk. A file for which neither has room is a read-only link to the state.
  *
  * The copy goes out of date when a ledger changes the state, or when the server writes to the copy. `rebuild` repairs
- * all of it, and needs the server to be stopped. `refresh` and `restore` repair single files under a paused server.
+ * all of it, and needs the server to be stopped. `refresh` repairs one database under a paused server.
  *
  * Invariants:
  * - After `look` and `scan`, the copy differs from the state only where `#stale` says, and in databases' counters.
@@ -11,7 +11,7 @@
  *   keeps its inode, and the change counter or WAL-index and the schema cookie get values that no connection has seen.
  */
 import * as fs from 'node:fs'
-import { dirname, join, resolve } from 'node:path'
+import { dirname, resolve } from 'node:path'
 import { isAdapterRecord } from '../../base/model/times-file.ts'
 import { isMadeByReading, isReaderTable } from '../changes.ts'
 import { blocksBetween, copyBlocks, findDifferingBlocks, readBlock, withFile } from '../file-blocks.ts'
@@ -21,7 +21,7 @@ import { parentOf } from '../mirror-plan.ts'
 import { hasHotJournal } from '../rollback-journal.ts'
 import { findChangedTables, readLog } from '../sqlite-rows.ts'
 import { CHANGE_COUNTER_AT, canCheckpoint, checkpointInPlace, isLocked, journalModeOf, resetLog } from '../wal.ts'
-import { agreedStateDir, findLeftOut, isInMemory, isInOwnMemory, roomForCopy, sortListings } from './copy-layout.ts'
+import { agreedStateDir, findLeftOut, isInOwnMemory, roomForCopy, sortListings } from './copy-layout.ts'
 import { CopyTimes } from './copy-times.ts'
 import type { Change } from './disposable.ts'
 import { FolderWatch, hasOnlyNewChangeTime, type Write } from './folder-watch.ts'
@@ -173,7 +173,7 @@ export class StateCopy {
     if (hasHotJournal(agreed) || this.agreed.get(`${path}-wal`)?.size) return false
     // The node replaces a file of its replica by another one at times, which an open database would not notice.
     if (this.links.has(path)) return this.links.get(path) === this.agreed.get(path)?.ino
-    return journalModeOf(agreed) === journalModeOf(`${this.dir}/${path}`) && this.hasRoomFor([path])
+    return journalModeOf(agreed) === journalModeOf(`${this.dir}/${path}`)
   }
 
   hasRoomFor(paths: string[]): boolean {
@@ -212,23 +212,6 @@ export class StateCopy {
     for (const written of this.watch.update([path, `${path}-wal`, `${path}-shm`]))
       if (written.path !== path) this.#noteStale(written.path)
     return true
-  }
-
-  /** Makes a file what the state has. @param isOpen it must keep its inode */
-  restore(path: string, isOpen = false): void {
-    this.#make(path, Number.POSITIVE_INFINITY, isOpen)
-    this.watch.update([path])
-    this.#noteFolderOf(path)
-  }
-
-  /** Sorts the listing of a folder in which a file was restored. The renames that this takes are not the server's writes. */
-  sortListing(folder: string): void {
-    const place = `${this.dir}/${folder}`
-    if (!isInMemory(place)) return
-    const files = fs.readdirSync(place, { withFileTypes: true }).filter((entry) => !entry.isDirectory())
-    const unwritten = files.map(({ name }) => join(folder, name)).filter((path) => this.watch.isAsSeen(path))
-    sortListings(place, false)
-    this.watch.update(unwritten)
   }
 
   /** Makes the copy equal to the state. Returns false if time ran out, and it must be called again. */
@@ -287,12 +270,12 @@ export class StateCopy {
   }
 
   /** Returns false if time ran out within the file. */
-  #make(path: string, endMs: number, isOpen = false): boolean {
+  #make(path: string, endMs: number): boolean {
     const [from, to, wanted] = [`${this.stateDir}/${path}`, `${this.dir}/${path}`, this.agreed.get(path)]
     // Otherwise the path has gone with its folder, whose place a link may have taken.
-    const hasFolder = !path.includes('/') || this.agreed.get(dirname(path))?.isDirectory() || this.#isWhole
+    const hasFolder = !path.includes('/') || this.agreed.get(dirname(path))?.isDirectory()
     const found = hasFolder ? fs.lstatSync(to, { throwIfNoEntry: false }) : undefined
-    const isPatched = wanted?.isFile() && !this.links.has(path) && (isOpen || wanted.size >= PATCHED_BYTES_MIN)
+    const isPatched = wanted?.isFile() && !this.links.has(path) && wanted.size >= PATCHED_BYTES_MIN
     const stays = isPatched ? found?.isFile() && found.nlink === 1 : wanted?.isDirectory() && found?.isDirectory()
     if (found !== undefined && !stays) fs.rmSync(to, { recursive: true })
     if (wanted !== undefined && isPatched) {

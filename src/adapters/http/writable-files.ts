@@ -57,10 +57,9 @@ export class WritableFiles {
     this.follow([...watch.entries.keys()])
   }
 
-  /** Call this for entries that may be new. @param areOwn the adapter has just written them, under a paused server */
-  follow(paths: string[], areOwn = false): void {
+  /** Call this for entries that may be new. */
+  follow(paths: string[]): void {
     this.#closes?.watch([...new Set(paths.map(parentOf))])
-    if (areOwn) this.#closes?.forget(paths)
     if (this.#closes) return
     for (const path of paths) if (isGdbm(this.#root + path, this.watch.entries.get(path)?.size)) this.#guessed.add(path)
   }

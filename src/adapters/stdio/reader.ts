@@ -2,15 +2,12 @@
  * Serves a command's reads, which may write scratch files, but must never seem to have saved anything.
  *
  * A read runs on a private copy of the state, as a server's does. The copy has the agreed times, and in a sandbox it lies
- * where ledgers have the state. Two things lead from it to the agreed state: the link of a file that has no room in the copy,
- * and on a node of release 0.12 the state's usual path. A guard then tells whether the read has written there, or has asked
- * for a file's time (src/contract/native/write-guard).
+ * where ledgers have the state. A file that has no room in the copy is a link to the agreed state. A guard then tells whether
+ * the read has written there, or has asked for that file's time (src/contract/native/write-guard).
  *
  * Invariant: an answer leaves the adapter only if its run has changed, or tried to change, nothing but `local` and
  * `disposable` files.
  */
-import { isUtf8 } from 'node:buffer'
-import { randomUUID } from 'node:crypto'
 import * as fs from 'node:fs'
 import { release } from 'node:os'
 import { resolve } from 'node:path'
@@ -18,15 +15,13 @@ import { Refusal } from '../../sdk/node/api.ts'
 import { running } from '../../sdk/node/ledger-secrets.ts'
 import { isReaderTable, nextFileTime } from '../changes.ts'
 import { isDatabaseLog } from '../database-logs.ts'
-import { isWritable } from '../files.ts'
-import { agreedStateDir, READ_ROOM } from '../http/copy-layout.ts'
+import { agreedStateDir } from '../http/copy-layout.ts'
 import { type Change, findEntry, nameOf } from '../http/disposable.ts'
 import type { Write } from '../http/folder-watch.ts'
 import { describeWrites } from '../http/read-verdict.ts'
 import { StateCopy } from '../http/state-copy.ts'
 import { WritableFiles } from '../http/writable-files.ts'
 import { LocalFiles } from '../local.ts'
-import { IS_SANDBOXED } from '../machine.ts'
 import type { Mirror } from '../mirror.ts'
 import { type AdapterOptions, READ_WRITES, STILL_COPYING } from '../options.ts'
 import { asStart } from '../program.ts'
@@ -82,7 +77,7 @@ export class CommandReader {
     const kept = writes.filter((write) => !local.has(write.path) && !this.#isScratchParent(write))
     const changes = listChanges(copy, kept).filter((change) => !findEntry(this.options.disposable ?? [], change))
     const written = [...(stray === null ? [] : [stray]), ...changes.map(nameOf)]
-    if (written.length === 0) return { ...run, stdout: withAgreedPath(copy, run.stdout) }
+    if (written.length === 0) return run
     console.error(READ_WRITES + JSON.stringify(written.slice(0, LOGGED_NAMES_MAX)))
     throw new Refusal(`${NEEDS_LEDGER}. ${describeWrites(written)}`)
   }
@@ -109,7 +104,8 @@ export class CommandReader {
   }
 
   async #updateCopy(): Promise<{ copy: StateCopy; writable: WritableFiles }> {
-    this.#copy ??= new StateCopy(agreedStateDir ?? this.stateDir, this.#listPlaces())
+    const place = agreedStateDir === undefined ? resolve(this.stateDir, '../adapter-copy') : process.cwd()
+    this.#copy ??= new StateCopy(agreedStateDir ?? this.stateDir, [place])
     const copy = this.#copy
     const { state, changed } = running.facts ?? {}
     if (state === undefined || state !== this.#version)
@@ -125,14 +121,6 @@ export class CommandReader {
     }
     return { copy, writable: this.#writable }
   }
-
-  #listPlaces(): string[] {
-    if (agreedStateDir !== undefined) return [process.cwd()]
-    if (!IS_SANDBOXED) return [resolve(this.stateDir, '../adapter-copy')]
-    return [this.folders.makeLasting(), READ_ROOM]
-      .filter(isWritable)
-      .map((place) => `${place}/${randomUUID().slice(-12)}`)
-  }
 }
 
 /** A folder's mode does not count as a write, so it would last, and make the writes of later reads fail unseen. */
@@ -142,12 +130,6 @@ function unlockFolders({ dir, watch }: StateCopy): void {
   }
   unlock(fs.lstatSync(dir, { bigint: true }), '')
   watch.entries.forEach(unlock)
-}
-
-/** Programs print their working directory. A copy elsewhere has a random name, which no other text contains. */
-function withAgreedPath({ dir, stateDir }: StateCopy, bytes: Buffer): Buffer {
-  const isAffected = IS_SANDBOXED && agreedStateDir === undefined && bytes.includes(dir) && isUtf8(bytes)
-  return isAffected ? Buffer.from(bytes.toString().split(dir).join(stateDir)) : bytes
 }
 
 /** A socket or a pipe holds no data, and no state can have one. */

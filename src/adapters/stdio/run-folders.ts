@@ -9,7 +9,7 @@ import * as fs from 'node:fs'
 import { dirname } from 'node:path'
 import { BYTECODE } from '../data.ts'
 import { PYTHON_BYTECODE } from '../http/preloads.ts'
-import { FIXED_FOLDER, IS_SANDBOXED, makePrivateFolder } from '../machine.ts'
+import { IS_SANDBOXED, makePrivateFolder } from '../machine.ts'
 import { TMP_PLACE } from '../mirror-code.ts'
 import { PREBUILT } from './prebuilt.ts'
 
@@ -50,12 +50,6 @@ export class RunFolders {
   get root(): string {
     this.#root ??= IS_SANDBOXED ? '/tmp/hp-run' : `${makePrivateFolder()}/run`
     return this.#root
-  }
-
-  /** Makes a folder that outlasts the runs, for the copy of the state. */
-  makeLasting(): string {
-    this.#lasting.add(FIXED_FOLDER)
-    return makePrivateFolder()
   }
 
   /** The folders exist during `work`, which must leave no process behind. */

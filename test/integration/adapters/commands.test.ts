@@ -1,6 +1,6 @@
 /** Command-line programs under the stdio adapter, with the node's own runner, sandbox and tracer. */
 import { spawnSync } from 'node:child_process'
-import { appendFileSync, chmodSync, existsSync, readdirSync, readFileSync, rmdirSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, rmdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import type { AdapterOptions } from '../../../src/adapters/options.ts'
@@ -280,17 +280,6 @@ describe('a command', skipFor(findTracingLack()), () => {
     await ask('sqlite3 db "insert into t values (1)" 2>/dev/null; echo saved').toMatch(/send a request.*"table:t"/)
     await send(['sqlite3 db "pragma journal_mode = wal; insert into t values (1), (2)"'])
     await ask(count).toBe('3')
-  })
-
-  it('neither writes nor dates the agreed state, where a node of release 0.12 shows that beside the copy', async () => {
-    const { send, read, dir } = await open()
-    // This node lays out the reads of such an adapter as that release does.
-    chmodSync(join(dir, 'bin/hp-adapter.mjs'), 0o644)
-    appendFileSync(join(dir, 'bin/hp-adapter.mjs'), '//! hp-p2p adapter, version 0.12.0\n')
-    const { answers } = await send(['cat /hp-contract/state/a; stat -c %.9Y a; pwd -P'])
-    expect([await read('cat /hp-contract/state/a; stat -c %.9Y a; pwd -P')]).toEqual(answers)
-    for (const script of ['echo 2>/dev/null >> /hp-contract/state/a; echo saved', 'stat -c %Y /hp-contract/state/a'])
-      expect(await read(script), script).toMatch(/outside the read's copy.*send a request/)
   })
 
   it('gets agreed bytes in libgcrypt', installed('gpg'), async () => {

@@ -55,17 +55,6 @@ describe("a read server's copy", () => {
     expect(await store('new')).toEqual([{ path: 'items/synced' }])
   })
 
-  it("does not take the sorting of a listing for the server's write, nor hide one by it", NEEDS_LINUX, async () => {
-    const memory = fs.mkdtempSync('/dev/shm/hp-test-')
-    onTestFinished(() => fs.rmSync(memory, { recursive: true }))
-    const { copy } = await open((state) => writeTree(state, { a: 'a', b: 'b', c: 'c' }), memory)
-    await nextFileTime()
-    copy.restore('b')
-    writeTree(copy.dir, { c: 'C' })
-    copy.sortListing('.')
-    expect((await copy.scan()).map(({ path }) => path)).toEqual(['c'])
-  })
-
   it(
     'finds a write among thousands of files without listing them, also after a flood of events',
     NEEDS_LINUX,

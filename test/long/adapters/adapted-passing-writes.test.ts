@@ -1,5 +1,4 @@
 import { mkdirSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import {
@@ -12,7 +11,7 @@ import {
 } from '../../../src/adapters/http/message.ts'
 import { readMarks } from '../../../src/adapters/http/read-verdict.ts'
 import { ReadServer } from '../../../src/adapters/http/reader.ts'
-import { listHolds } from '../../../src/adapters/machine.ts'
+import { HAS_PROC } from '../../../src/adapters/machine.ts'
 import { DEFAULT_OPTIONS } from '../../../src/adapters/options.ts'
 import { flushWarnings } from '../../../src/adapters/program.ts'
 import { CLOSE_WATCH } from '../../../src/base/model/close-watch.ts'
@@ -21,7 +20,7 @@ import { makeTempDir } from '../../helpers/cluster.ts'
 import { needs } from '../../helpers/needs.ts'
 import { type Tree, writeTree } from '../../helpers/trees.ts'
 
-const CAN_TAKE_BACK = needs('/proc', listHolds([], tmpdir()) !== null)
+const CAN_TAKE_BACK = needs('/proc', HAS_PROC)
 const QUICK = { shutdown: false, keepreader: 'sqlite', disposable: ['cache/', '*.log'] }
 beforeEach(() => {
   vi.stubEnv(CLOSE_WATCH, join(PACKAGE_DIR, 'dist/program/close-watch.cjs'))
@@ -86,7 +85,7 @@ describe("a read's write", CAN_TAKE_BACK, () => {
     const write = `fs.writeSync(log, 'line,'); fs.appendFileSync('error.log', 'line,')
       fs.mkdirSync('cache', { recursive: true }); fs.writeFileSync('cache/page', '')`
     for (let count = 0; count < 3; count++) await read(write)
-    expect(await read(`text('app.log') + fs.readdirSync('cache')`)).toBe('4 old,start,line,line,line,')
+    expect(await read(`text('app.log') + fs.readdirSync('cache')`)).toBe('4 old,start,line,line,line,page')
     expect(readFileSync(join(state, 'app.log'), 'utf8')).toBe('old,')
   })
 
@@ -123,18 +122,15 @@ describe("a read's write", CAN_TAKE_BACK, () => {
     expect(causes).toEqual([null, 'state', 'state'])
   })
 
-  it('to a file on which the start has run chmod needs no restart either', async () => {
-    const { ask, read } = await open(`fs.chmodSync('cache/page', fs.statSync('cache/page').mode)`, {
-      'cache/page': 'old'
-    })
-    await ask(`fs.writeFileSync('cache/page', 'new')`, '', 'GET /')
-    expect(await read(`text('cache/page')`)).toBe('2 old')
-  })
-
-  it('to a cache is taken back without a restart', async () => {
-    const { read } = await open('', { 'cache/old': 'agreed' })
-    await read(`fs.writeFileSync('cache/new', 'page'); fs.writeFileSync('cache/old', text('cache/old') + ' more')`)
-    expect(await read(`fs.readdirSync('cache') + text('cache/old')`)).toBe('2 oldagreed')
+  it('to a cache lasts until the state changes, also if only a database does', async () => {
+    const database = (text: string) => `SQLite format 3\0\x10\0\x01\x01${text}`
+    const { read, commit } = await open('', { 'cache/old': 'agreed', db: database('a'), 'app.log': '' })
+    await read(`fs.appendFileSync('app.log', 'line')`)
+    commit({ db: database('bb') })
+    expect(await read(`fs.writeFileSync('cache/new', 'page'); text('db').slice(20)`)).toBe('2 bb')
+    expect(await read(`fs.readdirSync('cache').sort()`)).toBe('3 new,old')
+    commit({ db: database('ccc') })
+    expect(await read(`fs.readdirSync('cache')`)).toBe('1 old')
   })
 
   it('is not cut off a file that has grown by being rewritten', async () => {
@@ -151,22 +147,11 @@ describe("a read's write", CAN_TAKE_BACK, () => {
 })
 
 describe('with `keepreader`', CAN_TAKE_BACK, () => {
-  it('a server sees new, changed and removed files and folders without a restart, unless it holds one open', async () => {
-    const files = { list: 'old', 'gone/deep/a': '', held: 'old' }
-    const { read, commit, state } = await open(`text('list'); fs.openSync('held')`, files, [], {
-      ...QUICK,
-      keepreader: true
-    })
-    const show = `text('list') + ' ' + fs.readdirSync('.', { recursive: true }).sort()`
-    await read(
-      `fs.writeFileSync('list', 'read'); fs.mkdirSync('own/deep', { recursive: true }); fs.rmSync('gone/deep/a')`
-    )
-    expect(await read(show)).toBe('2 old gone,gone/deep,gone/deep/a,held,list')
-    rmSync(join(state, 'gone'), { recursive: true })
-    commit({ list: 'new', 'new/deep/b': '' })
-    expect(await read(show)).toBe('3 new held,list,new,new/deep,new/deep/b')
-    commit({ held: 'new' })
-    expect(await read(`text('held')`)).toBe('1 new')
+  it('a server restarts for a changed file, which it may have cached', async () => {
+    const { read, commit } = await open(`const list = text('list')`, { list: 'old' }, [], { keepreader: true })
+    expect(await read('list')).toBe('1 old')
+    commit({ list: 'new' })
+    expect(await read('list')).toBe('1 new')
   })
 })
 
@@ -274,12 +259,12 @@ describe('a read asks for a ledger', CAN_TAKE_BACK, () => {
     expect(await judge(`response.setHeader('set-cookie', ['lang=en', 'id=deleted-now; Max-Age=0'])`)).toBeNull()
   })
 
-  it("and that ledger's log line restarts no server, unlike a file that it may have cached", async () => {
+  it("and the server restarts for that ledger's log line, as for any file that it may have cached", async () => {
     const start = `const log = fs.openSync('app.log', 'a')`
     const { read, judge, commit } = await open(start, { 'app.log': 'old,', 'sessions/list': '' })
     expect(await judge(`fs.writeSync(log, 'read,')`)).toBeNull()
     commit({ 'app.log': 'old,ledger,' })
-    expect(await read(`text('app.log')`)).toBe('2 old,ledger,')
+    expect(await read(`text('app.log')`)).toBe('1 old,ledger,')
     commit({ [`sessions/${crypto.randomUUID()}`]: 'made by a form' })
     expect(await read('1')).toBe('1 1')
   })

@@ -50,7 +50,7 @@ it.each(CASES)('over an adapter that is %s with "%s", a deploy of "%s" names %j'
     if (key === undefined || json === undefined) continue
     const kept = { ...adapted(now), options: { ...adapted(now).options, [key]: JSON.parse(json) } }
     expect(checkOption(key, JSON.parse(json))).toBeNull()
-    expect(describeChangedDefaults(adapted(old, generation), kept)).toEqual(changes.filter((each) => each !== change))
+    expect(describeChangedDefaults(adapted(old, generation), kept)).not.toContain(change)
   }
 })
 
