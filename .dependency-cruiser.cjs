@@ -72,10 +72,10 @@ module.exports = {
     },
     {
       name: 'adapters-entry',
-      comment: 'only a folder named adapters knows more of them than their index.ts',
+      comment: 'only a folder named adapters knows more of them than the entries that src/adapters/README.md lists',
       severity: 'error',
       from: { pathNot: '/adapters/' },
-      to: { path: '^src/(users/http/service/)?adapters/', pathNot: '/adapters/index\\.ts$' }
+      to: { path: '^src/.*adapters/', pathNot: ['/adapters/index\\.ts$', '/check/adapters/find-settings\\.ts$'] }
     },
     ruleOfEntries('config', 'index user-limits names specs'),
     ruleOfEntries(

@@ -84,7 +84,7 @@ export class CommandReader {
 
   /** Returns null if the run has needed more of the agreed state than its content. */
   async #runGuarded({ dir, stateDir, links }: StateCopy, runner: Runner): Promise<Run | null> {
-    if (!HAS_GUARD || (agreedStateDir !== undefined && links.size === 0)) return await runner({ stateDir: dir })
+    if (!HAS_GUARD || links.size === 0) return await runner({ stateDir: dir })
     const report = `${this.folders.root}/attempts`
     const guard = [this.folders.provide('write-guard'), 'note', fs.realpathSync.native(stateDir), report]
     const fd = fs.openSync(report, 'w')

@@ -11,9 +11,8 @@ import { formatCount } from '../../base/util/format.ts'
 import { splitSavedLines } from '../../base/util/saved-text.ts'
 import { ConfigError } from '../../config/index.ts'
 import { describeStaleRead } from '../../users/reads/service/stale-read.ts'
-import { nameEntropy } from '../debug/check/adapters/entropy.ts'
 import type { SettingsReport } from '../debug/check/adapters/find-settings.ts'
-import type { Need, Settings } from '../debug/check/adapters/needs.ts'
+import type { Need, Settings } from '../debug/check/adapters/index.ts'
 import { describeCoverage, describeFailedInputs, isAllRefused } from '../debug/check/coverage.ts'
 import { describeLeak } from '../debug/check/describe-leak.ts'
 import {
@@ -33,14 +32,15 @@ import { untilSignal } from '../operator/long-task.ts'
 import { collect, interfaceOption, type JsonOption, wholeNumber } from '../options.ts'
 import {
   ADAPTER_HINT,
+  type AdapterFlags,
   adapterOf,
+  adapterOption,
+  adapterOptionsOption,
+  binargsOption,
   describeHiddenSettings,
   mayNeedAdapter,
   remedyUnder
-} from '../project/adapters/advice.ts'
-import { type AdapterFlags, adapterOption, adapterOptionsOption, binargsOption } from '../project/adapters/choice.ts'
-import { describeEmptyFolders, listEmptyFolders } from '../project/adapters/empty-folders.ts'
-import { writeSettings } from '../project/adapters/write-settings.ts'
+} from '../project/adapters/index.ts'
 import { CONTRACT_JSON, parseContractJson, readContractJson } from '../project/contract-json.ts'
 import { listIncludable } from '../project/include.ts'
 import { CheckProgress } from '../terminal/check-progress.ts'
@@ -176,7 +176,9 @@ async function checkAdapted(
   inputs: Uint8Array[],
   { senders, copies, workDir, signal, options, shown }: AdaptedRun
 ): Promise<SettingsReport> {
-  const { SettingsSearch } = await import('../debug/check/adapters/find-settings.ts')
+  const { SettingsSearch, describeEmptyFolders, listEmptyFolders, nameEntropy } = await import(
+    '../debug/check/adapters/find-settings.ts'
+  )
   const { adaptedCommandOf, settingsOf } = await import('../debug/check/lab.ts')
   const { root } = seed
   const amend = async (changes: Settings): Promise<Subject | string> => {
@@ -255,8 +257,10 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
   const isMostlyFailed = listFailedInputs(report, settings).length > 0
   const { settings: needed = {} } = report
   const isProven = report.okWithSettings && !isAllRefused(report) && !isMostlyFailed
-  if (options.write && isProven && (await writeSettings(file, needed)))
-    Object.assign(report, { ok: true, written: file })
+  if (options.write && isProven) {
+    const { writeSettings } = await import('../debug/check/adapters/find-settings.ts')
+    if (await writeSettings(file, needed)) Object.assign(report, { ok: true, written: file })
+  }
   const failing = { ok: false, ...(isMostlyFailed && { okWithSettings: false }) }
   if (options.json) printValue(isEmpty || isMostlyFailed ? { ...report, ...failing } : report)
   else printLine(printableLines(formatReport(report, settings).join('\n')))

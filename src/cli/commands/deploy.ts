@@ -6,7 +6,7 @@ import type { DeployOptions } from '../deploy/deploy.ts'
 import { usageError } from '../errors.ts'
 import { addWaitOption } from '../operator/approvals.ts'
 import { requireContractDir } from '../options.ts'
-import { acceptDefaultsOption, adapterOption } from '../project/adapters/choice.ts'
+import { acceptDefaultsOption, adapterOption } from '../project/adapters/index.ts'
 import { addDenyOption } from '../project/grants.ts'
 
 async function runDeploy(words: string[], options: DeployOptions & { list?: boolean }): Promise<void> {

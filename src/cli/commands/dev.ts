@@ -3,7 +3,7 @@
 import type { Command } from 'commander'
 import { DEFAULT_NODES, NODES_MAX } from '../devnet/ports.ts'
 import { portNumber, wholeNumber } from '../options.ts'
-import { acceptDefaultsOption, adapterOption } from '../project/adapters/choice.ts'
+import { acceptDefaultsOption, adapterOption } from '../project/adapters/index.ts'
 import type { DevOptions } from '../project/dev.ts'
 import { execTimeoutOption } from '../project/exec-timeout.ts'
 

@@ -23,15 +23,18 @@ import { DEFAULT_NODES, NODES_MAX, userUrls } from '../devnet/ports.ts'
 import { CliError, usageError } from '../errors.ts'
 import { untilSignal } from '../operator/long-task.ts'
 import { interfaceOption, type JsonOption, portNumber, seconds, wholeNumber } from '../options.ts'
-import { ADAPTER_HINT, adapterOf, hintOnSilence, mayNeedAdapter } from '../project/adapters/advice.ts'
 import {
+  ADAPTER_HINT,
   type AdapterFlags,
   acceptDefaultsOption,
+  adapterOf,
   adapterOption,
   adapterOptionsOption,
   binargsOption,
-  isAdapter
-} from '../project/adapters/choice.ts'
+  hintOnSilence,
+  isAdapter,
+  mayNeedAdapter
+} from '../project/adapters/index.ts'
 import { openInteractiveSession, sendLines, showPlain } from '../terminal/lines.ts'
 import { printable, printLine, printNote, printValue } from '../terminal/output.ts'
 import { connectUser } from '../user/connect.ts'

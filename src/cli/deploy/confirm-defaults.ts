@@ -4,7 +4,7 @@
  */
 import { adaptedOf, findGeneration } from '../../adapters/index.ts'
 import { CliError } from '../errors.ts'
-import { describeChangedDefaults } from '../project/adapters/changed-defaults.ts'
+import { describeChangedDefaults } from '../project/adapters/index.ts'
 import { printable, printNote } from '../terminal/output.ts'
 
 export interface ConfirmOptions {

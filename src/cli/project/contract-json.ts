@@ -15,8 +15,7 @@ import {
   SETTING_KEYS
 } from '../../config/index.ts'
 import { showValue, WrongValue } from '../../config/specs.ts'
-import { type AdapterChoice, readAdapterOptions } from './adapters/choice.ts'
-import { readDataPaths } from './adapters/data.ts'
+import { type AdapterChoice, readAdapterOptions, readDataPaths } from './adapters/index.ts'
 import { readIncludedPaths } from './include.ts'
 import { readPublicEvents } from './public-events.ts'
 import { readVariables } from './variables.ts'

@@ -3,7 +3,7 @@ import { HotPocketClient, HotPocketClientError, type KeyPair } from '../../clien
 import type { Cluster } from '../devnet/cluster.ts'
 import { userUrls } from '../devnet/ports.ts'
 import { type Answer, answerOf, SESSION_NOTICES, UserSession } from '../user/session.ts'
-import { adapterOf } from './adapters/advice.ts'
+import { adapterOf } from './adapters/index.ts'
 import type { Project } from './project.ts'
 import { ShownEvents } from './shown-events.ts'
 

@@ -7,7 +7,7 @@ import { findEdition } from '../../base/compat/edition.ts'
 import { BRISK_ROUNDTIME_MS, QUIET_ROUNDTIME_MS } from '../../base/model/pace.ts'
 import { findTexts, listFilesBelow } from '../../base/util/file-texts.ts'
 import { DEFAULT_CONTRACT_ID } from '../../config/index.ts'
-import { unwrap } from './adapters/wrap.ts'
+import { unwrap } from './adapters/index.ts'
 import { readContractJson } from './contract-json.ts'
 import type { Program } from './prepare.ts'
 

@@ -20,7 +20,7 @@ import type { ProgramCommand } from '../../governance/programs/manifest.ts'
 import { CliError } from '../errors.ts'
 import { collect } from '../options.ts'
 import { printable, printNote } from '../terminal/output.ts'
-import { refuseHiddenBinary } from './adapters/wrap.ts'
+import { refuseHiddenBinary } from './adapters/index.ts'
 
 export interface GrantOptions {
   grant?: string[]

@@ -15,7 +15,7 @@ import { findUndone } from '../deploy/undone.ts'
 import type { Cluster } from '../devnet/cluster.ts'
 import { CliError } from '../errors.ts'
 import { LONG_TASK_TIMEOUT_MS } from '../operator/long-task.ts'
-import { beginTimes } from './adapters/times-rule.ts'
+import { beginTimes } from './adapters/index.ts'
 import type { Program } from './prepare.ts'
 
 const AGREEMENT_TIMEOUT_MS = 90_000

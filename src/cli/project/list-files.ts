@@ -7,7 +7,7 @@ import { GATE_FILE } from '../../governance/programs/gate-file.ts'
 import { INCLUDED_FILE } from '../../governance/programs/left-out.ts'
 import type { Listing } from '../../governance/programs/listing.ts'
 import { PUBLIC_EVENTS_FILE } from '../../governance/programs/public-events.ts'
-import { mergeListings } from './adapters/wrap.ts'
+import { mergeListings } from './adapters/index.ts'
 
 interface Lists {
   /** The hidden entries that a node may hand out. */

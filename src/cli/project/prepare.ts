@@ -30,12 +30,19 @@ import {
 import { CliError } from '../errors.ts'
 import { ONE_TIME_USERS } from '../operator/signed-only.ts'
 import { printNote } from '../terminal/output.ts'
-import { withBytecode } from './adapters/bytecode.ts'
-import { isAdapter } from './adapters/choice.ts'
-import { markFolders, withEmptyFolders } from './adapters/data.ts'
-import { findLoneProgram } from './adapters/lone-program.ts'
-import { adviseOnFolder, adviseOnNeighbours } from './adapters/own-folder.ts'
-import { type Adapter, mergeListings, unwrap, wrap } from './adapters/wrap.ts'
+import {
+  type Adapter,
+  adviseOnFolder,
+  adviseOnNeighbours,
+  findLoneProgram,
+  isAdapter,
+  markFolders,
+  mergeListings,
+  unwrap,
+  withBytecode,
+  withEmptyFolders,
+  wrap
+} from './adapters/index.ts'
 import {
   adviseOnBareName,
   adviseOnLibrary,

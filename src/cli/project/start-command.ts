@@ -11,7 +11,7 @@ import type { Listing } from '../../governance/programs/listing.ts'
 import type { ContractFile, ProgramCommand } from '../../governance/programs/manifest.ts'
 import { CliError } from '../errors.ts'
 import { ONE_TIME_USERS } from '../operator/signed-only.ts'
-import { type AdapterChoice, isAdapter, splitWords } from './adapters/choice.ts'
+import { type AdapterChoice, isAdapter, splitWords } from './adapters/index.ts'
 
 /** The options that change a program's command. */
 export interface CommandOptions {

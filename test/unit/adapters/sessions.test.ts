@@ -6,9 +6,9 @@ import { isWritingPath } from '../../../src/adapters/http/writing-paths.ts'
 import { checkOption, describeIdleOptions } from '../../../src/adapters/options.ts'
 import { encodeFrame } from '../../../src/base/codec/frames.ts'
 import { Browser } from '../../../src/cli/debug/check/adapters/browser.ts'
+import { describeEmptyFolders } from '../../../src/cli/debug/check/adapters/empty-folders.ts'
 import { checkServerStatus } from '../../../src/cli/debug/check/adapters/web-notes.ts'
 import { describeHiddenSettings } from '../../../src/cli/project/adapters/advice.ts'
-import { describeEmptyFolders } from '../../../src/cli/project/adapters/empty-folders.ts'
 import { makeTempDir } from '../../helpers/cluster.ts'
 
 const frameOf = (kind: 'request' | 'text', text: string) =>

@@ -3,15 +3,13 @@
  *
  * It executes the same ledgers (scenario.ts) in two simulated environments, called worlds (world.ts), and compares the
  * results (compare-worlds.ts). If they differ, something in the environment has leaked into the result, and attribute.ts
- * isolates it. If they agree, it also looks for data that a resident program keeps only in memory (stale-reads.ts). A web
- * server has a check of its own (adapters/check-server.ts).
+ * isolates it. If they agree, it also looks for data that a resident program keeps only in memory (stale-reads.ts). An
+ * adapted program's check begins in adapters/find-settings.ts.
  */
 
 import { isFrame, splitFrames } from '../../../base/codec/frames.ts'
 import { encodeLine } from '../../../client/frames.ts'
 import { readsCanRemember } from '../../../users/reads/service/checked-reader.ts'
-import { checkServer } from './adapters/check-server.ts'
-import { tryAsReads } from './adapters/command-reads.ts'
 import { compareWorlds } from './compare-worlds.ts'
 import { isAllRefused } from './coverage.ts'
 import { adaptedCommandOf, isWebServer, Lab, type Subject, settingsOf } from './lab.ts'
@@ -46,7 +44,6 @@ export async function checkContract(
 ): Promise<CheckReport> {
   const { rounds = ROUNDS, workDir, signal, progress } = run
   const labOf = (round: number) => new Lab(subject, workDir, round, signal, progress)
-  if (isWebServer(subject)) return await checkServer(labOf, inputs, run.rounds)
   const isAdapted = adaptedCommandOf(subject) !== null
   const isFramed = isAdapted || (!isHotPocket && (await answersFrames(labOf(0), inputs)))
   // HotPocket's inputs have their own lengths.
@@ -61,8 +58,7 @@ export async function checkContract(
     // A command that fails on every input needs other inputs or files, and no further rounds.
     if (!report.ok || (isAdapted && isAllRefused(report))) return report
     if (round + 1 < rounds) continue
-    if (isAdapted) return { ...report, notes: [...report.notes, ...(await tryAsReads(lab, inputs))] }
-    if (!readsCanRemember(settingsOf(subject))) return report
+    if (isAdapted || !readsCanRemember(settingsOf(subject))) return report
     progress.begin('looking for outdated reads')
     const staleRead = await findStaleRead(lab, inputs, encoded)
     return staleRead === null ? report : { ...report, ok: false, staleRead }

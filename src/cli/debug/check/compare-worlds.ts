@@ -10,10 +10,14 @@ import { describeExit } from '../../../contract/process/start.ts'
 import { explainProgram } from '../../../contract/run/hints.ts'
 import { type Comparison, compareResults, ITEMS } from '../../../storage/compare/index.ts'
 import type { ScratchRun } from '../scratch-node.ts'
-import { describeWritten, proposeDisposable } from './adapters/disposable.ts'
-import { TIMED_OUT } from './adapters/guesses.ts'
-import { proposeLocal } from './adapters/needs.ts'
-import { checkServerStatus, describeUnchecked } from './adapters/web-notes.ts'
+import {
+  checkServerStatus,
+  describeUnchecked,
+  describeWritten,
+  proposeDisposable,
+  proposeLocal,
+  TIMED_OUT
+} from './adapters/index.ts'
 import { findLeaks } from './attribute.ts'
 import { countRefusals, listNames } from './coverage.ts'
 import { JobTracker } from './jobs.ts'

@@ -8,7 +8,7 @@ import type { UserOutput } from '../../../base/model/index.ts'
 import { isReservedKey } from '../../../base/model/reserved-keys.ts'
 import { formatCount, listSome } from '../../../base/util/format.ts'
 import { escapeText } from '../../../storage/compare/index.ts'
-import { responseOf } from './adapters/browser.ts'
+import { responseOf } from './adapters/index.ts'
 import type { Answers, CheckReport } from './report.ts'
 
 const LISTED_MAX = 8

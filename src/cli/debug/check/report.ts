@@ -1,6 +1,6 @@
 /** What `hp-p2p check` has found. `--json` prints it. */
 import type { Difference } from '../../../storage/compare/index.ts'
-import type { Need } from './adapters/needs.ts'
+import type { Need } from './adapters/index.ts'
 import type { Leak } from './attribute.ts'
 import type { JobsReport } from './jobs.ts'
 

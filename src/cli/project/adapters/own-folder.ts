@@ -5,7 +5,6 @@
 import { readdir } from 'node:fs/promises'
 import { basename, dirname, extname, join } from 'node:path'
 import type { AdapterName } from '../../../adapters/options.ts'
-import { CONTRACT_JSON } from '../contract-json.ts'
 import { RUNNERS } from './lone-program.ts'
 
 const MAIN_FILE = /^(app|server|main|index)\.(py|[cm]?js)$/
@@ -27,7 +26,7 @@ function describeProject(adapter: AdapterName, folder: string, main: string): st
     binary,
     binargs: args
   })
-  return `put the program's files and packages into ${join(folder, 'bin')}, write ${json} into ${join(folder, CONTRACT_JSON)}`
+  return `put the program's files and packages into ${join(folder, 'bin')}, write ${json} into ${join(folder, 'contract.json')}`
 }
 
 /** Says how a folder without a contract.json becomes a project. */

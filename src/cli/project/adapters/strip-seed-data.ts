@@ -6,12 +6,17 @@ import type { Hash } from '../../../base/model/index.ts'
 import { makeDirs } from '../../../base/util/files.ts'
 import { contractPaths } from '../../../config/index.ts'
 import { describeFile } from '../../../governance/programs/files.ts'
-import { byPath, type ContractFile, manifestHash, type ProgramCommand } from '../../../governance/programs/manifest.ts'
+import {
+  byPath,
+  type ContractFile,
+  type ContractManifest,
+  manifestHash,
+  type ProgramCommand
+} from '../../../governance/programs/manifest.ts'
 import { isSeedContent, removeSeedContent } from '../../../governance/programs/seed-data.ts'
-import type { Program } from '../prepare.ts'
 import { unwrap } from './wrap.ts'
 
-type Files = Pick<Program, 'manifest' | 'sourceOf'>
+type Files = { manifest: ContractManifest; sourceOf(path: string): string }
 
 const dataPathsOf = (command: ProgramCommand): readonly string[] => unwrap(command).adapter?.options.data ?? []
 

@@ -13,12 +13,13 @@
  * Invariant: that combined visit can only show that all is well. If a user would miss anything in it, experiments that
  * change one thing at a time decide what is reported (server-memory.ts and server-reads.ts), however many starts they take.
  */
+import type { ReadMarks } from '../../../../adapters/http/read-verdict.ts'
 import { compareWorlds, type Experiment } from '../compare-worlds.ts'
 import type { Lab } from '../lab.ts'
 import type { CheckReport } from '../report.ts'
 import { ROUNDS } from '../scenario.ts'
 import { FIRST_WORLD, SECOND_WORLD, type World } from '../world.ts'
-import { describeConstantWrites, listStored, listWritten } from './disposable.ts'
+import { describeWritten } from './disposable.ts'
 import { findServerMemory, type MemoryFindings } from './server-memory.ts'
 import { ServerPlan } from './server-plan.ts'
 import { checkServerReads, findReadGaps, hasOtherStatus } from './server-reads.ts'
@@ -141,4 +142,40 @@ async function mayHaveForgotten(visits: Visits, visit: Answer[], readGaps: Gap[]
   const probed = visit.map((answer) => answer.probe ?? answer)
   const lost = await visits.findGaps(probed, (all) => all.filter((gap) => isLate(gap) && gap.found.written !== null))
   return lost.length > 0
+}
+
+const listStored = (answers: Answer[]): string[] =>
+  answers.flatMap(({ written }) => written ?? []).map((path) => `state/${path}`)
+
+/** For each input whose read must have a ledger, what it has written. */
+function listWritten({ calls }: Visits, answers: Answer[]): Map<number, string[]> {
+  const found = new Map<number, string[]>()
+  for (const [at, { input }] of calls.entries()) {
+    const marks = answers[at]?.marks
+    if (marks && marks.cause !== 'cookie')
+      found.set(input, [...new Set([...(found.get(input) ?? []), ...marks.written])])
+  }
+  return found
+}
+
+/** Looks at the reads that have written each time. A cache that is filled once costs one ledger, and is worth keeping. */
+function describeConstantWrites(visits: Visits, answers: Answer[]): string[] {
+  const { kept = [] } = visits.lab.subject
+  const calls = visits.calls.slice(0, visits.secondPassAt)
+  const constant = [...listWritten(visits, answers)].filter(([input]) =>
+    calls.every((call, at) => call.input !== input || answers[at]?.marks?.written.length)
+  )
+  // The others that have asked for a ledger at a later visit too.
+  const frequent = calls.slice(0, visits.firstLookAt).flatMap((call) => {
+    const all = calls.flatMap((each, at) => (each === call ? [answers[at]?.marks] : []))
+    const asked = all.filter((marks) => marks !== undefined)
+    if (asked.length < 2 || constant.some(([input]) => input === call.input) || visits.voided.has(call.input)) return []
+    const {
+      cause,
+      written: [name]
+    } = asked.at(-1) as ReadMarks
+    const why = name ? `writes to ${name}` : cause === 'state' ? 'leaves the server busy' : 'sets a new cookie'
+    return `input ${call.input + 1} took a ledger in ${asked.length} of ${all.length} visits, because it ${why}`
+  })
+  return [...constant.map(([input, written]) => describeWritten(input, written, kept)), ...frequent]
 }

@@ -4,10 +4,8 @@
  */
 import { isNamedAsDatabaseLog } from '../../../../adapters/database-logs.ts'
 import { TABLE } from '../../../../adapters/http/disposable.ts'
-import type { ReadMarks } from '../../../../adapters/http/read-verdict.ts'
 import type { AdapterOptions } from '../../../../adapters/options.ts'
 import { type Need, needOf, READER_TABLE } from './needs.ts'
-import type { Answer, Visits } from './visits.ts'
 
 const WORD = /(^|[:._-])(logs?|caches?)($|[._-])|^te?mp$/i
 const LASTING = /sess|token/i
@@ -53,40 +51,4 @@ export function describeWritten(input: number, written: string[], kept: readonly
   if (written.every((name) => READER_TABLE.test(name))) return `${fact}: add it to "local" in "adapteroptions"`
   const isNeeded = written.some((name) => isData(name, kept))
   return isNeeded ? fact : `${fact}: if nobody needs that, add it to "disposable" in "adapteroptions"`
-}
-
-export const listStored = (answers: Answer[]): string[] =>
-  answers.flatMap(({ written }) => written ?? []).map((path) => `state/${path}`)
-
-/** For each input whose read must have a ledger, what it has written. */
-export function listWritten({ calls }: Visits, answers: Answer[]): Map<number, string[]> {
-  const found = new Map<number, string[]>()
-  for (const [at, { input }] of calls.entries()) {
-    const marks = answers[at]?.marks
-    if (marks && marks.cause !== 'cookie')
-      found.set(input, [...new Set([...(found.get(input) ?? []), ...marks.written])])
-  }
-  return found
-}
-
-/** Looks at the reads that have written each time. A cache that is filled once costs one ledger, and is worth keeping. */
-export function describeConstantWrites(visits: Visits, answers: Answer[]): string[] {
-  const { kept = [] } = visits.lab.subject
-  const calls = visits.calls.slice(0, visits.secondPassAt)
-  const constant = [...listWritten(visits, answers)].filter(([input]) =>
-    calls.every((call, at) => call.input !== input || answers[at]?.marks?.written.length)
-  )
-  // The others that have asked for a ledger at a later visit too.
-  const frequent = calls.slice(0, visits.firstLookAt).flatMap((call) => {
-    const all = calls.flatMap((each, at) => (each === call ? [answers[at]?.marks] : []))
-    const asked = all.filter((marks) => marks !== undefined)
-    if (asked.length < 2 || constant.some(([input]) => input === call.input) || visits.voided.has(call.input)) return []
-    const {
-      cause,
-      written: [name]
-    } = asked.at(-1) as ReadMarks
-    const why = name ? `writes to ${name}` : cause === 'state' ? 'leaves the server busy' : 'sets a new cookie'
-    return `input ${call.input + 1} took a ledger in ${asked.length} of ${all.length} visits, because it ${why}`
-  })
-  return [...constant.map(([input, written]) => describeWritten(input, written, kept)), ...frequent]
 }

@@ -7,7 +7,7 @@
  *
  * 1. A profiling run finds where the program writes (profile.ts). If the program fails, likely
  *    settings are tried (guesses.ts). Profiling runs are repeated until one asks for no further setting.
- * 2. The check proper runs (check.ts). If it finds a setting, it runs again.
+ * 2. The check proper runs (check-server.ts, or ../check.ts for a command). If it finds a setting, it runs again.
  * 3. If it loses data, the proposals that throw writes away are tried without (take-back.ts).
  *
  * Invariant: the report describes the program with exactly the settings that it needs.
@@ -15,8 +15,12 @@
 import { type AdaptedCommand, BUSY_START_FACTOR, budgetMsOf, DEFAULT_OPTIONS } from '../../../../adapters/options.ts'
 import { CONFIG_RANGES } from '../../../../base/codec/limits.ts'
 import { type CheckRun, checkContract, countSteps } from '../check.ts'
-import { adaptedCommandOf, type Subject } from '../lab.ts'
+import { isAllRefused } from '../coverage.ts'
+import { adaptedCommandOf, isWebServer, Lab, type Subject } from '../lab.ts'
 import type { CheckReport } from '../report.ts'
+import { ROUNDS } from '../scenario.ts'
+import { checkServer } from './check-server.ts'
+import { tryAsReads } from './command-reads.ts'
 import {
   describeInaction,
   isIdle,
@@ -25,10 +29,14 @@ import {
   savesArguments,
   takesArguments
 } from './commands.ts'
-import { isCrashing, listGuesses, proposeTimeout, TIMED_OUT } from './guesses.ts'
-import { type Need, type Settings, settingsFor } from './needs.ts'
+import { isCrashing, listGuesses, proposeTimeout } from './guesses.ts'
+import { type Need, type Settings, settingsFor, TIMED_OUT } from './needs.ts'
 import { type Profiled, profileProgram, proposePlaces } from './profile.ts'
 import { isWhole, listRetreats, showsLoss, withoutKept } from './take-back.ts'
+
+export { describeEmptyFolders, listEmptyFolders } from './empty-folders.ts'
+export { nameEntropy } from './entropy.ts'
+export { writeSettings } from './write-settings.ts'
 
 /** Bounds the search for a program that asks for something new in every run. */
 const CHANGES_MAX = 16
@@ -111,7 +119,7 @@ export class SettingsSearch {
     for (;;) {
       // Further rounds would show nothing new of a program that cannot keep its data.
       const rounds = this.#unmet.length > 0 ? 1 : this.run.rounds
-      const report = await checkContract(this.subject, this.inputs, { ...this.run, rounds })
+      const report = await this.#check(this.subject, rounds)
       if (showsLoss(report) && (await this.#takeBack())) {
         profiled = await this.#settle()
         continue
@@ -123,6 +131,15 @@ export class SettingsSearch {
     }
   }
 
+  async #check(subject: Subject, rounds: number | undefined): Promise<CheckReport> {
+    const { workDir, signal, progress } = this.run
+    const labOf = (round: number) => new Lab(subject, workDir, round, signal, progress)
+    if (isWebServer(subject)) return await checkServer(labOf, this.inputs, rounds)
+    const report = await checkContract(subject, this.inputs, { ...this.run, rounds })
+    if (!report.ok || isAllRefused(report)) return report
+    return { ...report, notes: [...report.notes, ...(await tryAsReads(labOf((rounds ?? ROUNDS) - 1), this.inputs))] }
+  }
+
   /** Takes back the first proposed entry without which nothing is lost. Returns false if there is none. */
   async #takeBack(): Promise<boolean> {
     const { given } = this.project
@@ -131,7 +148,7 @@ export class SettingsSearch {
       if (typeof subject === 'string') continue
       const candidate = candidateOf(needs, subject)
       const tried = { ...candidate.subject, kept: [...this.#kept, ...this.#databaseLogs, entry] }
-      if (!isWhole(await checkContract(tried, this.inputs, { ...this.run, rounds: 1 }))) continue
+      if (!isWhole(await this.#check(tried, 1))) continue
       this.#kept.push(entry)
       this.#notes.add(`${entry} is named like a log or a cache, but later answers depend on it, so it must be kept`)
       this.#accept(candidate)

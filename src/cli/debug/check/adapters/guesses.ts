@@ -7,7 +7,7 @@ import { basename, dirname, normalize } from 'node:path'
 import { type AdaptedCommand, DEFAULT_OPTIONS } from '../../../../adapters/options.ts'
 import { DEFAULT_GRANTS } from '../../../../config/index.ts'
 import { isShownToAll } from '../../../../contract/sandbox/system-paths.ts'
-import { type Need, needOf, type Settings } from './needs.ts'
+import { type Need, needOf, type Settings, TIMED_OUT } from './needs.ts'
 import { type Profiled, proposePlaces } from './profile.ts'
 
 export interface Guess {
@@ -27,7 +27,6 @@ export interface Situation {
   before: Profiled
 }
 
-export const TIMED_OUT = /the (server|program) (took more than|did not listen( on port \d+)? within) \d+ s/
 /** The first is the most that fits the default `exectimeout`. Fixed steps give the same proposal on similar machines. */
 const TIMEOUTS = [19, 60]
 /** Each limit that a program may ask to raise, with what the node, the kernel and the runtimes say when it is reached. */

@@ -6,6 +6,8 @@ import { isNamedAsDatabaseLog } from '../../../../adapters/database-logs.ts'
 import { isAmong, isLocalPath, type PathOptions } from '../../../../adapters/local.ts'
 import { OPTION_NAMES } from '../../../../adapters/options.ts'
 
+export const TIMED_OUT = /the (server|program) (took more than|did not listen( on port \d+)? within) \d+ s/
+
 export type SettingValue = boolean | number | string | string[]
 
 /** What is wrong, and what contract.json needs for it. */

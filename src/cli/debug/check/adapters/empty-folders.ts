@@ -4,7 +4,7 @@
  */
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { ifThere } from '../../../base/util/files.ts'
+import { ifThere } from '../../../../base/util/files.ts'
 
 /** Packages and tools leave empty folders that nobody writes to. */
 const NOT_OWN = /^(\.|node_modules$|__pycache__$)/
