@@ -90,15 +90,6 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
     }
   )
 
-  it('names a page that takes a ledger for its cookie', async () => {
-    const app = serverOf(
-      '',
-      "if (!cookie) response.setHeader('set-cookie', 'id=' + require('crypto').randomUUID()); return 'hi'"
-    )
-    const { notes } = await check(await makeProject(['GET /'], app, KEPT))
-    expect(notes).toContain('input 1 took a ledger in 3 of 3 visits, because it sets a new cookie')
-  })
-
   it('takes back `local` for a file that is named like a log, once that has lost its orders', async () => {
     const app = serverOf(
       "const file = __dirname + '/orders.log'",

@@ -13,7 +13,6 @@
  * Invariant: that combined visit can only show that all is well. If a user would miss anything in it, experiments that
  * change one thing at a time decide what is reported (server-memory.ts and server-reads.ts), however many starts they take.
  */
-import type { ReadMarks } from '../../../../adapters/http/read-verdict.ts'
 import { compareWorlds, type Experiment } from '../compare-worlds.ts'
 import type { Lab } from '../lab.ts'
 import type { CheckReport } from '../report.ts'
@@ -165,17 +164,5 @@ function describeConstantWrites(visits: Visits, answers: Answer[]): string[] {
   const constant = [...listWritten(visits, answers)].filter(([input]) =>
     calls.every((call, at) => call.input !== input || answers[at]?.marks?.written.length)
   )
-  // The others that have asked for a ledger at a later visit too.
-  const frequent = calls.slice(0, visits.firstLookAt).flatMap((call) => {
-    const all = calls.flatMap((each, at) => (each === call ? [answers[at]?.marks] : []))
-    const asked = all.filter((marks) => marks !== undefined)
-    if (asked.length < 2 || constant.some(([input]) => input === call.input) || visits.voided.has(call.input)) return []
-    const {
-      cause,
-      written: [name]
-    } = asked.at(-1) as ReadMarks
-    const why = name ? `writes to ${name}` : cause === 'state' ? 'leaves the server busy' : 'sets a new cookie'
-    return `input ${call.input + 1} took a ledger in ${asked.length} of ${all.length} visits, because it ${why}`
-  })
-  return [...constant.map(([input, written]) => describeWritten(input, written, kept)), ...frequent]
+  return constant.map(([input, written]) => describeWritten(input, written, kept))
 }

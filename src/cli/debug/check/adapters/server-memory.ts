@@ -4,15 +4,13 @@
  *
  * The server restarts between the two users of a visit (visits.ts). The second user logs in anew, so sessions and keys in
  * memory make no difference, but whatever else that user misses is lost data. A number that begins anew, such as a revision,
- * only gets a note, unless counting it is all that a write does. So does a page that is merely worded otherwise, by a server
- * that takes the times of its files for revisions.
+ * only gets a note, unless counting it is all that a write does.
  */
 import { headerOf } from '../../../../adapters/http/headers.ts'
-import type { HttpResponse } from '../../../../adapters/http/message.ts'
 import { isMeantToRead } from '../../../../adapters/http/writing-paths.ts'
 import { compareBytes, type Difference } from '../../../../storage/compare/index.ts'
 import type { Leak } from '../attribute.ts'
-import { type Answer, bagOf, type Gap, type Visits } from './visits.ts'
+import type { Answer, Gap, Visits } from './visits.ts'
 
 export interface MemoryFindings {
   /** The first input whose answer shows lost data. */
@@ -24,12 +22,7 @@ export interface MemoryFindings {
 export async function findServerMemory(visits: Visits, given?: Answer[]): Promise<MemoryFindings> {
   const way = { about: 'checking what a restart loses', restartsAt: [visits.secondUserAt] }
   const restarted = given ?? (await visits.play(way))
-  const found = await visits.findGaps(restarted, (all) => all.filter(({ at }) => at >= visits.secondUserAt))
-  const reference = await visits.reference()
-  const spanMs: [number, number] = [visits.timeOf(0), visits.timeOf(visits.secondUserAt)]
-  const byFileTimes = showsFileTimes(reference, restarted, spanMs) ? found.filter(isReworded) : []
-  for (const { call, missing } of byFileTimes) visits.disregard(call.input, missing)
-  const gaps = found.filter((gap) => !byFileTimes.includes(gap))
+  const gaps = await visits.findGaps(restarted, (all) => all.filter(({ at }) => at >= visits.secondUserAt))
   const { stored, unstored } = sortWrites(visits, restarted)
   const storesNothing = stored.size === 0 && unstored.size > 0
   const lost = gaps.find(({ isNumeric, call }) => !isNumeric || storesNothing || unstored.has(call.input))
@@ -40,45 +33,7 @@ export async function findServerMemory(visits: Visits, given?: Answer[]): Promis
   const notes = [...new Set(gaps.map(({ call }) => call.input))].map(
     (input) => `a number in the answer to input ${input + 1} resets when the server restarts, as it does daily`
   )
-  for (const input of new Set(byFileTimes.map(({ call }) => call.input)))
-    notes.push(
-      `the answer to input ${input + 1} changes when the server restarts, probably because files then look new`
-    )
   return { loss: null, notes }
-}
-
-/**
- * A restart gives all files a new time. That shows as a Unix time from before the restart which only the reference has.
- *
- * @param spanMs the times of the first ledger and of the restart
- */
-export function showsFileTimes(
-  reference: HttpResponse[],
-  restarted: HttpResponse[],
-  spanMs: [number, number]
-): boolean {
-  const isInSpan = (word: string) => Number(word) >= Math.floor(spanMs[0] / 1000) && Number(word) <= spanMs[1] / 1000
-  return reference.some((answer, at) => {
-    const kept = bagOf(restarted[at] as HttpResponse)
-    return bagOf(answer)
-      .keys()
-      .some((word) => isInSpan(word) && !kept.has(word))
-  })
-}
-
-/** True if an answer is no shorter and still has each word, only less often. Lost data would be gone, or shorten a list. */
-export function isReworded({
-  expected,
-  found,
-  missing
-}: {
-  expected: HttpResponse
-  found: HttpResponse
-  missing: string[]
-}): boolean {
-  const count = (bag: Map<string, number>) => bag.values().reduce((sum, each) => sum + each, 0)
-  const given = bagOf(found)
-  return count(given) >= count(bagOf(expected)) && missing.every((word) => given.has(word))
 }
 
 /** Divides the inputs that were acknowledged as writes by whether they have changed the state. A login is neither. */

@@ -95,7 +95,7 @@ const BARE = { shutdown: false }
 type Bag = Map<string, number>
 
 /** Headers other than `Location` describe the server, as a rate limit's do, rather than its data. */
-export function bagOf({ status, headers, body }: HttpResponse): Bag {
+function bagOf({ status, headers, body }: HttpResponse): Bag {
   const words = `${headerOf(headers, 'location') ?? ''} ${body.toString('latin1')}`.split(SEPARATORS).filter(Boolean)
   const bag: Bag = new Map([[`status ${status}`, 1]])
   for (const word of words) bag.set(word, (bag.get(word) ?? 0) + 1)
@@ -192,11 +192,6 @@ export class Visits {
         this.#unstable.set(input, unstable)
       }
     }
-  }
-
-  /** These words of an input's answers make no gap any more. */
-  disregard(input: number, words: readonly string[]): void {
-    this.#unstable.set(input, new Set([...(this.#unstable.get(input) ?? []), ...words]))
   }
 
   #compare(at: number, expected: Answer, found: Answer): Gap | null {
