@@ -43,6 +43,7 @@ import {
 } from '../project/adapters/index.ts'
 import { CONTRACT_JSON, parseContractJson, readContractJson } from '../project/contract-json.ts'
 import { listIncludable } from '../project/include.ts'
+import { writeSettings } from '../project/write-settings.ts'
 import { CheckProgress } from '../terminal/check-progress.ts'
 import { printable, printableLines, printLine, printNote, printValue } from '../terminal/output.ts'
 import { resolveUser } from '../user/named-user.ts'
@@ -257,10 +258,8 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
   const isMostlyFailed = listFailedInputs(report, settings).length > 0
   const { settings: needed = {} } = report
   const isProven = report.okWithSettings && !isAllRefused(report) && !isMostlyFailed
-  if (options.write && isProven) {
-    const { writeSettings } = await import('../debug/check/adapters/find-settings.ts')
-    if (await writeSettings(file, needed)) Object.assign(report, { ok: true, written: file })
-  }
+  if (options.write && isProven && (await writeSettings(file, needed)))
+    Object.assign(report, { ok: true, written: file })
   const failing = { ok: false, ...(isMostlyFailed && { okWithSettings: false }) }
   if (options.json) printValue(isEmpty || isMostlyFailed ? { ...report, ...failing } : report)
   else printLine(printableLines(formatReport(report, settings).join('\n')))

@@ -36,7 +36,6 @@ import { isWhole, listRetreats, showsLoss, withoutKept } from './take-back.ts'
 
 export { describeEmptyFolders, listEmptyFolders } from './empty-folders.ts'
 export { nameEntropy } from './entropy.ts'
-export { writeSettings } from './write-settings.ts'
 
 /** Bounds the search for a program that asks for something new in every run. */
 const CHANGES_MAX = 16

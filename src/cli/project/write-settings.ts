@@ -1,10 +1,10 @@
 /** `check --write`: puts settings into a project's contract.json, and leaves its other keys as they are written. */
 import { readFile, stat } from 'node:fs/promises'
 import { applyEdits, modify } from 'jsonc-parser'
-import { replaceLinkedFile } from '../../../../base/util/durable-file.ts'
-import { messageOf } from '../../../../base/util/thrown.ts'
-import { CliError } from '../../../errors.ts'
-import { parseContractJson } from '../../../project/contract-json.ts'
+import { replaceLinkedFile } from '../../base/util/durable-file.ts'
+import { messageOf } from '../../base/util/thrown.ts'
+import { CliError } from '../errors.ts'
+import { parseContractJson } from './contract-json.ts'
 
 /** Returns false if there is nothing to write. */
 export async function writeSettings(
