@@ -4,5 +4,5 @@ import type { DriverPartners } from '../../src/engine/replication/driver/driver-
 export const IDLE_PARTNERS: DriverPartners = {
   source: { compose: () => ({ users: [], inputs: [] }) },
   executor: { resultCertain: () => {} },
-  catchUp: { hear: () => {}, isBehind: () => false }
+  catchUp: { hear: () => {}, claimsMore: () => false }
 }

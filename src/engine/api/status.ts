@@ -129,7 +129,7 @@ export interface EngineQueries {
   /** The validators that have spoken about the current ledger within the last `ms`. */
   heardWithin(ms: number): PublicKey[]
   /** True if the peer claims ledgers that this node lacks. */
-  isBehind(peer: PublicKey): boolean
+  claimsMore(peer: PublicKey): boolean
   /** True if this validator has used up the pauses that it grants that peer. */
   hasSpentPauses(peer: PublicKey): boolean
   /** True if the peer is known to be on another chain. */

@@ -129,7 +129,7 @@ function createQueries({ users: { pending }, ...parts }: Parts): EngineQueries {
     isEarly: (user) => parts.source.hasProposed && pending.hasSeveral(user),
     batchSizeFor: (user) => pending.time.fits(user),
     heardWithin: (ms) => parts.driver.heardWithin(ms),
-    isBehind: (peer) => parts.catchUp.isBehind(peer),
+    claimsMore: (peer) => parts.catchUp.claimsMore(peer),
     hasSpentPauses: (peer) => parts.flowControl.isExhausted(peer),
     isForeign: (peer) => parts.forks.isForeign(peer),
     proposerOf: (proposal) => parts.pool.whole(proposal)?.signed.key,

@@ -29,8 +29,6 @@ export interface Run {
   reason: string | null
   /** True for a ledger that does not start the contract. */
   isSkipped: boolean
-  /** Its time may include the start of an adapted server. */
-  startsServer?: true
   /** Its adapted server has started on this node alone, so the result is expected to differ. */
   hasOwnServer?: true
   /** It ran before the node started, and so does not show that the contract works with today's settings. */

@@ -37,7 +37,7 @@ export function findStandstill(node: View): Standstill | null {
   const isStuck = (engine.status.decidingMs ?? 0) > patienceMs + Math.max(BRISK_ROUNDTIME_MS, agreed.minRoundtimeMs)
   if (!isStuck && silenceMs <= patienceMs + agreed.roundtimeMs) return null
   // If more validators are ahead than may be faulty, the network is making progress, and only this node lags.
-  if (agreed.unl.filter((key) => node.engine.status.isBehind(key)).length > agreed.unl.length - engine.status.quorum)
+  if (agreed.unl.filter((key) => node.engine.status.claimsMore(key)).length > agreed.unl.length - engine.status.quorum)
     return null
   const heard = new Set(engine.status.heardWithin(HEARD_MS))
   const present = new Set(node.engine.status.connectedValidators)

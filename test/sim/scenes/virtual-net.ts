@@ -170,7 +170,7 @@ export class Member {
     driver.connect({
       source: { compose: (seq) => this.#compose(seq) },
       executor: { resultCertain: (seq) => this.#answer(seq) },
-      catchUp: { hear: (_seq, key) => void this.#catchUp(driver, net.memberOf(key)), isBehind: () => false }
+      catchUp: { hear: (_seq, key) => void this.#catchUp(driver, net.memberOf(key)), claimsMore: () => false }
     })
     this.driver = driver
     driver.start()

@@ -316,7 +316,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     replacements: [
       {
         file: 'engine/replication/history/catch-up.ts',
-        from: 'while (!this.#stopping.signal.aborted && this.#isBehindAny())',
+        from: 'while (!this.#stopping.signal.aborted && this.#hasClaims())',
         to: 'while (false)'
       }
     ],

@@ -97,7 +97,6 @@ const MOST: Record<string, number | ((scale: Scale) => number)> = {
   'VoteBook.latest': perMember,
   'Backlog.recent': 17,
   'Failures.recent': 32,
-  'Backlog.roots': 256,
   'ApprovalBook.entries': perMember,
   'Approvals.heard': perMember,
   'Approvals.own': 64

@@ -33,8 +33,8 @@ export const RESIDENT_MUTANTS: WholeMutant[] = [
   }),
   mutant(
     'memory outlasts a void ledger',
-    "await answers.give({ status: 'void', ledger })",
-    "this.#runs.agreedRun = agreed.stateRoot\nawait answers.give({ status: 'void', ledger })",
+    'await answers.give({ status: verdict.discarded, ledger })',
+    "if (verdict.discarded === 'void') this.#runs.agreedRun = agreed.stateRoot\nawait answers.give({ status: verdict.discarded, ledger })",
     VOIDING
   ),
   mutant(

@@ -36,7 +36,7 @@ function mutant(
 export const RETRY_MUTANTS: WholeMutant[] = [
   mutant(
     'users hear of an execution that is repeated',
-    ['engine/replication/execution/executor.ts', 'if (next.header.retry?.repeats) {', 'if (false) {'],
+    ['engine/replication/execution/verdict.ts', 'if (retry?.repeats) return', 'if (false) return'],
     ['false-notice'],
     BAD
   ),

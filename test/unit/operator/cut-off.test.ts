@@ -31,7 +31,11 @@ async function stage(scene: Scene) {
   agreed.roundtimeMs = 45_000
   status.tip.timeMs -= ledgerAgeMs
   Object.assign(node.ledgers, { tipLink: () => ({ header: status.tip }) })
-  Object.assign(status, { nonVotingReasons: reasonsOf(0), isForeign: () => false, isBehind: () => false }, scene.status)
+  Object.assign(
+    status,
+    { nonVotingReasons: reasonsOf(0), isForeign: () => false, claimsMore: () => false },
+    scene.status
+  )
   Object.assign(node.network, { sinceLossMs: () => (ledgerAgeMs < 1000 ? Infinity : 0) })
   return { watch: new CutOffWatch(node), node, tip: status.tip, facts }
 }

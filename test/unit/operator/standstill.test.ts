@@ -20,7 +20,7 @@ function setUp() {
       status: {
         ...{ silenceMs: 0, isExecuting: false, quorum: 3, abstention: null as object | null, tip: { seq: 7 } },
         heardWithin: () => [WELL],
-        isBehind: (key: string): boolean => node.ahead.includes(key),
+        claimsMore: (key: string): boolean => node.ahead.includes(key),
         get connectedValidators(): string[] {
           return node.connected
         }

@@ -140,11 +140,11 @@ async function restoreRecords(
     records.filter((_, index) => seqs[index] === of).map((record) => withParts(record, parts))
   const newest = { seq: newestSeq, records: recordsOf(newestSeq) }
   const seq = tip.seq + 1
-  const isBehind = newestSeq > seq
-  const ofSeq = isBehind ? recordsOf(seq) : newest.records
+  const lacksLedgers = newestSeq > seq
+  const ofSeq = lacksLedgers ? recordsOf(seq) : newest.records
   const current = recordsBuildingOn(tip.hash, ofSeq)
   const abstentionReasons: AbstentionReason[] = []
-  if (isBehind) abstentionReasons.push({ cause: 'ledgers-lost', mayVoteFrom: newestSeq + 1 })
+  if (lacksLedgers) abstentionReasons.push({ cause: 'ledgers-lost', mayVoteFrom: newestSeq + 1 })
   if (current.length < ofSeq.length) abstentionReasons.push({ cause: 'parent-replaced', mayVoteFrom: newestSeq + 1 })
   const proposals = new Map<Hash, Proposal>()
   let own: Proposal | null = null

@@ -1,28 +1,179 @@
-/** All tuning of how a node's executions catch up with its network. "Copy or replay" in protocols/sync.md explains it. */
+/**
+ * The policy by which a node's execution catches up. The node can replay its backlog by executing each ledger, or copy a
+ * newer state from peers. A copy ends the program, and neither cost is known beforehand. So the node replays in *turns*,
+ * and after each one it asks a single question: would the rest take longer than another turn? If so, it tries a copy.
+ *
+ *     replay for a turn ── the rest is short ──▶ the next turn
+ *                       ── the rest is long ───▶ wait for missed ledgers ──▶ copy ──▶ the next turn, twice as long
+ *
+ * A node that has just started asks before its first turn, by a guess. Once it has caught up, turns are short again.
+ * A node that lacks the agreed state has no choice, and copies until it has one.
+ *
+ * A rule stays only if a scene is clearly worse without it. These are the seconds until a node has caught up after 30 s
+ * away, in the virtual time of test/unit/engine/replication/catch-up-rules.test.ts, which checks this table. The baseline
+ * copies whenever it is 16 ledgers behind, and waits five minutes after a failure.
+ *
+ *     Rule                           Scene                                   With  Without  Baseline
+ *     Copy if the rest is long       A small state                              4       93         4
+ *     Guess before the first turn    The program starts in 3 s                  8       13        10
+ *     Missed ledgers go first        The same, after a minute away              8       12        10
+ *     Only while they arrive fast    A peer claims 100 ledgers too many         8    never         4
+ *     Abort a slow copy              A copy takes five minutes                 40      610        31
+ *     But not a young one            A copy takes 15 s, at 90 % load          158      296        70
+ *     A start is no slow replay      The program starts in 20 s                28    never     never
+ *     A copy costs a start           The program starts in a minute           162    never     never
+ *     A copy doubles the turn        The program keeps up only after 9 s       41    never        27
+ *     Up to 16 s                     It never keeps up (largest lag)           11      857         8
+ *     Further if it has not helped   No copy ever ends                        121    never     never
+ *     No gain halves the turn        It only holds its lag (largest lag)        1       35         1
+ *
+ * Three rules outside this file give CPU time to a node that is behind (lag.ts):
+ * - The other validators pause for it (../flow-control.ts).
+ * - It follows by certified ledgers, and leaves proposals and votes unchecked (../driver/postponed-gossip.ts).
+ * - Its scrubs and its backfill wait (`Backlog.yieldToReturn`).
+ *
+ * This file has no I/O and no clock. `Backlog` gives it the facts, and the executor does what it decides.
+ */
+
+import { USUAL_BACKLOG } from '../../api/status.ts'
+
 export const POLICY = {
+  /** The shortest turn. It is also the longest wait for a missed ledger, and the pause before a failed step is repeated. */
+  turnMs: 2000,
+  /** Copies that help double the turn up to this. It bounds the lag of a node that can follow only by copies. */
+  turnMostMs: 16_000,
+  /** What an input is guessed to take before the program has run. */
+  inputMs: 20,
   /** A network is often this many ledgers ahead of a node. */
   fewLedgers: 16,
-  /** A node is behind from this lag on. It must then keep up for a share of the time for which it was behind. */
-  behind: { lagMs: 500, proof: { factor: 1 / 4, mostMs: 3000 } },
-  /** A shorter replay is preferred to a copy. The second limit applies to few ledgers. */
-  replay: { ms: 2000, fewMs: 5000 },
-  /** The cost of a ledger is an average over about this many. Before the first execution, it is guessed by its inputs. */
-  estimate: { ledgers: 16, inputMs: 20 },
-  /** Shares of a copy's limit. A young copy looks slower than it is, and peers may promise an end that never comes. */
-  copy: { judgedAfter: 1 / 4, doubt: 1.5, overrun: 3 },
-  /** The backoff lasts as long as the start, or this share of the copy, within these bounds. Refusals double it. */
-  backoff: { copyShare: 1 / 4, leastMs: 2000, mostMs: 60_000, doublings: 6 },
-  /** A replay that does not gain is given this long, or this multiple of a copy's cost. */
-  stall: { leastMs: 15_000, factor: 4 },
-  /** The lag up to which a program may warm up after the first to fourth copy. That repeats, as the load may fall. */
-  warmUp: { lagMs: [0, 4000, 8000, 12_000], everyCopies: 64 },
-  /** Neither a stall nor a warm-up lasts longer. */
-  patienceMs: 300_000,
-  /**
-   * Each ledger that arrives lets executions wait this long for more, up to one request's worth. So they wait only while
-   * ledgers arrive faster than a network closes them. Peers can lie, so the whole wait is limited too.
-   */
-  fetchFirst: { perLedgerMs: 16, mostMs: 4000, firstMs: 1500, afterStartMs: 5000, beforeCopyMs: 120_000 },
-  /** Background checks wait for a node that returns, at most this long after its start. */
+  /** A node is behind from this lag on (lag.ts). */
+  lagMs: 500,
+  /** Other work yields to a node that is behind, for at most this long after its start. */
   returnMs: 60_000
 } as const
+
+interface Turn {
+  /** The backlog when the turn began, or after the program's start if that was later. */
+  readonly size: number
+  readonly lastsMs: number
+  readonly ledgers: number
+  /** What its ledgers took. Of the slowest so far, only as much counts as the next slowest took. */
+  readonly ms: number
+}
+
+export interface State {
+  /** True until the first execution or copy. Meanwhile `turn` holds guesses for the ledgers that arrive. */
+  readonly isStarting: boolean
+  readonly turn: Turn
+  /** The slowest ledger since the last try. It may have started the program, as a copy would again. */
+  readonly startMs: number
+  /** Missed ledgers are awaited until then. */
+  readonly fetchUntilMs: number
+  readonly retryAtMs: number
+}
+
+export interface Facts {
+  nowMs: number
+  /** The ledgers in the backlog. */
+  size: number
+  /** The further ledgers that a peer claims to have, which may be a lie. Infinite while no peer is reached. */
+  missing: number
+  isBehind: boolean
+}
+
+export type Event =
+  /** `intervalMs` is the agreed time since the ledger before. */
+  | { type: 'arrived'; inputs: number; intervalMs: number }
+  | { type: 'executed'; tookMs: number }
+  /** The next ledger cannot be executed yet, as when its program is missing. */
+  | { type: 'blocked' }
+  /** An aborted copy costs what the replay would have, since it has not beaten that. */
+  | { type: 'tried'; costMs: number; sizeBefore: number }
+  | { type: 'repair-failed' }
+
+/** `replayMs` is what the copy has to beat. It is infinite for a repair. */
+export type Action = { type: 'execute' } | { type: 'wait' } | { type: 'copy'; replayMs: number }
+
+export function startAt(nowMs: number): State {
+  const turn = { size: 0, lastsMs: POLICY.turnMs, ledgers: 1, ms: POLICY.inputMs }
+  return { isStarting: true, turn, startMs: 0, fetchUntilMs: nowMs + POLICY.turnMs, retryAtMs: 0 }
+}
+
+export function decide(state: State, { nowMs, size, missing }: Facts, lacksState: boolean): Action {
+  const { isStarting, turn } = state
+  if (nowMs < state.retryAtMs) return { type: 'wait' }
+  if (lacksState) return { type: 'copy', replayMs: Number.POSITIVE_INFINITY }
+  const replayMs = (size * turn.ms) / turn.ledgers
+  const isLong = size > USUAL_BACKLOG && isOver(state) && replayMs > turn.lastsMs + state.startMs
+  // A state that is copied before the missed ledgers is stale, and a program that starts before them is ended again.
+  const awaitsLedgers = isLong ? missing > POLICY.fewLedgers : isStarting && missing > USUAL_BACKLOG
+  if (awaitsLedgers && nowMs < state.fetchUntilMs) return { type: 'wait' }
+  return isLong ? { type: 'copy', replayMs } : { type: 'execute' }
+}
+
+/**
+ * A copy is aborted once it would take twice as long as the replay, or the whole replay's time has brought no content.
+ * It is judged only after a quarter of that time, because a young copy looks slower than it is. What it has fetched
+ * serves the next one. `leftMs` is null until it knows its size and its speed, and 0 once everything has arrived.
+ */
+export function isCopyTooSlow(
+  replayMs: number,
+  { tookMs, leftMs }: { tookMs: number; leftMs: number | null }
+): boolean {
+  if (leftMs === null) return tookMs >= replayMs
+  return leftMs > 0 && tookMs >= Math.max(replayMs / 4, POLICY.turnMs) && tookMs + leftMs > 2 * replayMs
+}
+
+export function step(state: State, event: Event, facts: Facts): State {
+  const { nowMs, size } = facts
+  switch (event.type) {
+    case 'arrived': {
+      // A ledger extends the wait by half the time that the network took for it. So the node waits only while it fetches
+      // twice as fast as ledgers close, which no false claim can feign.
+      const earnedMs = Math.max(state.fetchUntilMs, nowMs - POLICY.turnMs) + event.intervalMs / 2
+      const fetchUntilMs = Math.min(earnedMs, nowMs + POLICY.turnMs)
+      if (!state.isStarting) return { ...state, fetchUntilMs }
+      const guessMs = Math.max(POLICY.inputMs, Math.min(event.inputs * POLICY.inputMs, event.intervalMs))
+      const { turn } = state
+      return { ...state, fetchUntilMs, turn: { ...turn, ledgers: turn.ledgers + 1, ms: turn.ms + guessMs } }
+    }
+    case 'executed':
+      if (size <= USUAL_BACKLOG && !facts.isBehind) return beginAnew(state, POLICY.turnMs, size)
+      return spend(state, event.tookMs, size)
+    case 'blocked':
+      return { ...spend(state, POLICY.turnMs, size), retryAtMs: nowMs + POLICY.turnMs }
+    case 'tried': {
+      // A copy that leaves more than half of the backlog would be followed by such copies for ever.
+      const hasHelped = size <= event.sizeBefore / 2
+      if (hasHelped) return beginAnew(state, Math.min(2 * state.turn.lastsMs, POLICY.turnMostMs), size)
+      return beginAnew(state, 2 * Math.max(state.turn.lastsMs, event.costMs), size)
+    }
+    case 'repair-failed':
+      return { ...state, retryAtMs: nowMs + POLICY.turnMs }
+  }
+}
+
+function isOver({ isStarting, turn }: State): boolean {
+  return isStarting || turn.ms >= turn.lastsMs
+}
+
+function beginTurn(state: State, lastsMs: number, size: number): State {
+  return { ...state, isStarting: false, turn: { size, lastsMs, ledgers: 0, ms: 0 } }
+}
+
+function beginAnew(state: State, lastsMs: number, size: number): State {
+  return beginTurn({ ...state, startMs: 0 }, lastsMs, size)
+}
+
+/** Adds a ledger's time to the turn, or to the next one if this one is over. */
+function spend(state: State, tookMs: number, size: number): State {
+  const { turn } = state
+  if (isOver(state)) {
+    // A node that only holds its lag would otherwise never try again after a failure.
+    const isStalled = size >= turn.size && turn.lastsMs > POLICY.turnMostMs
+    const lastsMs = isStalled ? turn.lastsMs / 2 : turn.lastsMs
+    return spend(beginTurn(state, lastsMs, size), tookMs, size)
+  }
+  const spent = { ...turn, ledgers: turn.ledgers + 1, ms: turn.ms + Math.min(tookMs, state.startMs) }
+  return tookMs > state.startMs ? { ...state, turn: { ...spent, size }, startMs: tookMs } : { ...state, turn: spent }
+}

@@ -21,6 +21,8 @@ import { restAfter } from '../../../base/util/pause.ts'
 import { USUAL_BACKLOG } from '../../api/status.ts'
 import { POLICY } from './catch-up-policy.ts'
 
+/** A node must keep up for this share of the time for which it was behind. */
+const PROOF = { factor: 1 / 4, mostMs: 3000 }
 /** A loss counts only after the whole span, because a program may still be starting. A smaller gain is noise. */
 const TREND = { spanMs: 10_000, gainAfterMs: 2000, sampleMs: 500, gainMin: 0.02 }
 
@@ -66,10 +68,10 @@ export function episodeAt(last: Episode, facts: LagFacts, hasMissed = false): Ep
   const { nowMs, size, arrivals, isFirstLedger, aheadTimeMs, executedMs } = facts
   const episode = nowMs < last.untilMs ? last : NO_EPISODE
   const isLate = ((size ?? 0) > 1 && arrivals > USUAL_BACKLOG) || isFirstLedger || aheadTimeMs !== null
-  if (hasMissed || (isLate && lagOf(facts) > POLICY.behind.lagMs))
+  if (hasMissed || (isLate && lagOf(facts) > POLICY.lagMs))
     return { ...episode, ...(episode === NO_EPISODE && { sinceMs: nowMs }), untilMs: Number.POSITIVE_INFINITY }
   if (size !== 0 || episode.untilMs !== Number.POSITIVE_INFINITY) return episode
-  return { ...episode, untilMs: executedMs + restAfter(executedMs - episode.sinceMs, POLICY.behind.proof) }
+  return { ...episode, untilMs: executedMs + restAfter(executedMs - episode.sinceMs, PROOF) }
 }
 
 /** The lag grows during each execution, so it is sampled when one begins. */

@@ -8,7 +8,6 @@
  * trusts the record.
  */
 
-import { hasWork } from '../../../base/codec/index.ts'
 import type { ConsensusConfig, Hash, LastExecution, Ledger, LedgerHeader } from '../../../base/model/index.ts'
 import { ContractError, type ExecutionOutcome } from '../../../contract/index.ts'
 import { ATTEMPTS_MAX, readConfig } from '../../../storage/ledger/index.ts'
@@ -37,8 +36,6 @@ export class LedgerRuns {
    * only if the next ledger builds on this root. Null forces a new process.
    */
   agreedRun: Hash | null = null
-  /** False at first, and after a try of a copy or a coordinated restart, until a request has started the adapted server. */
-  runsServer = false
   readonly #options: ExecutorOptions
   readonly #signal: AbortSignal
   readonly #coordinatedRestart: CoordinatedRestart
@@ -147,10 +144,7 @@ export class LedgerRuns {
     }
     const run = withReport(await this.#conclude(ledger, agreed, outcome, isAgreed), outcome)
     if (runner.needsCoordinatedRestart && mayDiffer && run.reason === null) run.hasOwnServer = true
-    if (!runner.needsCoordinatedRestart || !hasWork(ledger.header) || (this.runsServer && !renewal)) return run
-    // The batch that asks for a coordinated restart may be its ledger's only input, and it starts no server.
-    this.runsServer = !renewal
-    return { ...run, startsServer: true }
+    return run
   }
 
   async #conclude(ledger: Ledger, agreed: ConsensusConfig, outcome: ExecutionOutcome, isAgreed: boolean): Promise<Run> {

@@ -29,16 +29,11 @@ import { POLICY } from './catch-up-policy.ts'
 
 /** A copy is retried with a newer ledger when peers could not keep the state long enough. */
 const COPY_TRIES = 5
-const COPY_RETRY_MS = 50
+const POLL_MS = 25
 /** Just after a join, it is normal that no peer offers the state yet. The log warns only if that lasts this long. */
 const UNAVAILABLE_GRACE_MS = 10_000
 /** No state is copied for this long after a state that the file system could not hold. */
 const NOT_KEPT_PAUSE_MS = 30_000
-/**
- * How long to wait for the ledger that agrees on the state that peers offer. It arrives here about as soon as there.
- */
-const LEDGER_WAIT_MS = 2000
-const LEDGER_POLL_MS = 25
 /** Peers whose state is older than this many ledgers are behind themselves. */
 const LEDGERS_BACK_MAX = 64
 /** After a full read, none follows for this multiple of its time. A contract may cause differing results in every ledger. */
@@ -208,7 +203,7 @@ export class StateRepair {
   async copyNewest(backlog: Backlog, signal = this.#options.signal): Promise<Ledger | null> {
     const { ledgers, state } = this.#options
     for (let tries = 0; tries < COPY_TRIES && !signal.aborted; tries++) {
-      if (tries > 0) await pause(COPY_RETRY_MS, signal)
+      if (tries > 0) await pause(POLL_MS, signal)
       const newest = await orNull(readToExecute(ledgers, backlog.newest))
       if (newest === null) continue
       // No peer is needed where only the outputs differed from the agreed ones.
@@ -228,18 +223,19 @@ export class StateRepair {
     const { ledgers, network } = this.#options
     const offered = await findRoots(network, signal)
     const agreed = new Map<Hash, number>()
-    const endMs = performance.now() + LEDGER_WAIT_MS
+    // The ledger that agrees on an offered state arrives here about as soon as there.
+    const endMs = performance.now() + POLICY.turnMs
     let seq = Math.max(backlog.next ?? 0, backlog.newest - LEDGERS_BACK_MAX)
     while (offered.length > 0 && !signal.aborted) {
       for (; seq <= backlog.newest; seq++) {
-        const root = backlog.roots.get(seq) ?? (await orNull(ledgers.header(seq)))?.result.stateRoot
+        const root = (await orNull(ledgers.header(seq)))?.result.stateRoot
         if (root !== undefined) agreed.set(root, seq)
       }
       const isOver = performance.now() > endMs
       const found = (isOver ? offered : offered.slice(0, 1)).find((root) => agreed.has(root))
       if (found !== undefined) return agreed.get(found) as number
       if (isOver) return null
-      await pause(LEDGER_POLL_MS, signal)
+      await pause(POLL_MS, signal)
     }
     return null
   }

@@ -43,7 +43,7 @@ export interface ForwarderOptions {
   /** Returns the reachable validators that follow the network, best first. This node is included while it votes. */
   validators: () => PublicKey[]
   /** True if most validators are so far ahead that a new forward would arrive expired. */
-  isBehind: () => boolean
+  wouldExpire: () => boolean
   send: DeliveryOptions['send']
 }
 
@@ -206,7 +206,7 @@ export class Forwarder {
   }
 
   #canSend(): boolean {
-    return this.#options.validators().length > 0 && !this.#options.isBehind()
+    return this.#options.validators().length > 0 && !this.#options.wouldExpire()
   }
 
   #isFull(): boolean {

@@ -92,7 +92,7 @@ export class Forwarding {
       listeners: () => observerPlaces(listeners()),
       abstains: () => driver.abstention !== null || driver.isLeftOut,
       validators: () => this.#validators(),
-      isBehind: () => this.#isBehind(),
+      wouldExpire: () => this.#wouldExpire(),
       send: (validator, forward, signal) => this.#send(validator, forward, signal)
     })
   }
@@ -157,7 +157,7 @@ export class Forwarding {
     return [...own, ...validators.map(({ publicKey }) => publicKey)]
   }
 
-  #isBehind(): boolean {
+  #wouldExpire(): boolean {
     const seqs = this.#connectedValidators()
       .map(({ seq }) => seq ?? 0)
       .sort((a, b) => a - b)

@@ -103,7 +103,7 @@ export class Holes extends BackgroundTask {
   }
 
   /** True if more is unchecked than the ledgers that a busy network closes between two steps. */
-  get isBehind(): boolean {
+  get hasMuchUnchecked(): boolean {
     return this.#prepended > 0 || this.unchecked > (this.#wasLevel ? BLOCK_LEDGERS : KEPT_MIN)
   }
 

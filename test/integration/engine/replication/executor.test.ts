@@ -505,8 +505,8 @@ describe('many ledgers that were missed', () => {
 
   it('leave nobody without the outputs of the execution that was under way', async () => {
     const rig = new Rig()
-    // The first execution counts as the program's start, so the second one shows the speed.
-    Object.defineProperty(rig, 'executionMs', { get: () => (rig.executed.length === 1 ? 1500 : 0) })
+    // The slowest execution counts as the program's start, so the other one shows the speed.
+    Object.defineProperty(rig, 'executionMs', { get: () => (rig.executed.length < 2 ? 2100 : 0) })
     rig.closeTo(30)
     await rig.waitUntilIdle()
     expect(rig.copied).toEqual([rootAfter(29)])
@@ -568,7 +568,7 @@ describe('many ledgers that were missed', () => {
 
   it('are given up when no peer ever has the outcome, in bounded time and with a word', async () => {
     const warned: string[] = []
-    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
     try {
       const log = { ...pino({ level: 'silent' }), warn: (words: string) => warned.push(words) } as never
       const rig = new Rig({ fetchOutputs: async () => null, log })
@@ -588,12 +588,10 @@ describe('many ledgers that were missed', () => {
 
   it('come before any execution right after a start, as a validator needs them to vote', async () => {
     const rig = new Rig()
-    await rig.waitUntilIdle()
     rig.target = 12
     rig.closeTo(6)
     await new Promise((resolve) => setTimeout(resolve, 100))
-    // The last one before the start.
-    expect(rig.executed).toEqual([1])
+    expect(rig.executed).toEqual([])
     rig.closeTo(12)
     await rig.waitUntilIdle()
     expect(rig.executed).toEqual(Array.from({ length: 12 }, (_, index) => index + 1))
@@ -623,16 +621,20 @@ describe('many ledgers that were missed', () => {
           return true
         },
         onExecuted: (seq) => {
-          skippedMs += 1000
           if (seq < 40) rig.close(rig.ledgers.size + 1)
         }
       })
+      const takeASecond = (): number => {
+        skippedMs += 1000
+        return 0
+      }
+      Object.defineProperty(rig, 'executionMs', { get: takeASecond })
       rig.closeTo(4)
       await rig.waitUntilIdle()
-      // 15 s and as many executions lie between two copies.
+      // The turn between two copies doubles.
       expect(rig.copied.length).toBeGreaterThan(0)
       expect(rig.copied.length).toBeLessThan(4)
-      expect(rig.executed.length).toBeLessThan(40)
+      expect(rig.executed.length).toBeLessThan(rig.ledgers.size)
       await rig.lifecycle.stop()
     } finally {
       clock.mockRestore()
@@ -769,13 +771,13 @@ describe('slow executions', () => {
   it('are skipped sooner than quick ones', { timeout: 30_000 }, async () => {
     for (const [executionMs, copies] of [
       [1, []],
-      [60, [rootAfter(69)]]
+      [60, [rootAfter(119)]]
     ] as const) {
       const rig = new Rig()
       rig.executionMs = executionMs
       rig.closeTo(20)
       await rig.waitUntilIdle()
-      rig.closeTo(70)
+      rig.closeTo(120)
       await rig.waitUntilIdle()
       expect(rig.copied).toEqual(copies)
       await rig.lifecycle.stop()

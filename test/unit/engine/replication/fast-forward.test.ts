@@ -16,7 +16,7 @@ async function setUp(
   const { ledgers, close } = await openStore()
   for (let count = 0; count < length; count++) await close(resultOf('answer'))
   const told: number[] = []
-  const backlog = { isBehind: false, yieldToReturn: async () => {} }
+  const backlog = { yieldToReturn: async () => {} }
   const answers = { hasUsers: true, give: async ({ ledger }: Settlement) => void told.push(ledger.header.seq) }
   const stopping = new AbortController()
   const fastForward = new FastForward({
@@ -67,7 +67,7 @@ it('gives late answers immediately, while a peer keeps another ledger waiting', 
 
 it('asks for every ledger before it gives up those that no peer has', async () => {
   const { fastForward, untilTold } = await setUp(async (seq) => (seq < 148 ? null : outputsOf('answer')), 150)
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
   onTestFinished(() => void vi.useRealTimers())
   fastForward.resume(150)
   while (fastForward.waiting === 0) await setImmediate()
@@ -85,26 +85,6 @@ it('answers from the record, without a peer, a ledger that was executed just bef
   await ledgers.executions.answerOnce((await ledgers.link(1))!, () => [])
   fastForward.resume(3)
   await untilTold([2])
-})
-
-it('gives way to the executions while the node is behind, and still ends', async () => {
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
-  onTestFinished(() => void vi.useRealTimers())
-  const { fastForward, backlog, told } = await setUp(async () => {
-    vi.advanceTimersByTime(10)
-    return outputsOf('answer')
-  }, 20)
-  backlog.isBehind = true
-  fastForward.resume(20)
-  while (told.length < 8 || fastForward.waiting > 11) await setImmediate()
-  expect(vi.getTimerCount()).toBe(1)
-  const sinceMs = performance.now()
-  vi.advanceTimersToNextTimer()
-  expect(performance.now() - sinceMs).toBe(19 * 80)
-  while (told.length < 19) {
-    await setImmediate()
-    vi.advanceTimersByTime(10)
-  }
 })
 
 it('reads no old ledger after a restart until a node without users has caught up', async () => {

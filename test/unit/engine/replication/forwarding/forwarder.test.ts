@@ -21,7 +21,7 @@ class Observer {
     ['v3', 'take']
   ])
   users: ProposalUser[] = []
-  isBehind = false
+  wouldExpire = false
   abstains = false
   seq = 10
   inputBytes = 100
@@ -43,7 +43,7 @@ class Observer {
       listeners: () => this.listeners,
       validators: () => [...this.conduct.keys()],
       abstains: () => this.abstains,
-      isBehind: () => this.isBehind,
+      wouldExpire: () => this.wouldExpire,
       send: async (to, { part }, signal): Promise<ForwardAnswer> => {
         const forward = await this.book.check(this.book.open(part))
         this.sent.push({ to, forward })
@@ -293,11 +293,11 @@ describe('an observer', () => {
     observer.conduct.clear()
     observer.send(observer.user(), 'a')
     expect(await observer.said()).toEqual([])
-    observer.isBehind = true
+    observer.wouldExpire = true
     for (const [key, conduct] of all) observer.conduct.set(key, conduct)
     observer.forwarder.validatorFound('v1')
     expect(await observer.said()).toEqual([])
-    observer.isBehind = false
+    observer.wouldExpire = false
     observer.close()
     expect(await observer.said()).toEqual(['v1: a'])
   })
