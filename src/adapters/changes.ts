@@ -51,6 +51,14 @@ export class FileChanges {
     return this.#find(timeNs, (path) => this.isLog(path), excused)
   }
 
+  /** Lists all that was written at this time or later, each folder before its content. Folders end with a slash. */
+  listSince(timeNs: bigint): string[] {
+    const all = ['./']
+    for (const path of all)
+      if (path.endsWith('/')) for (const each of this.#list(path)) all.push(each.path + (each.isFolder ? '/' : ''))
+    return all.filter((path) => this.#isNew(path, timeNs))
+  }
+
   /** True for a text file that is named like a log. Databases such as LevelDB keep their data in a binary `.log`. */
   isLog(path: string): boolean {
     return (
