@@ -41,6 +41,8 @@ export class SimRunner {
   readonly capabilities = { sandbox: 'none', processBound: 'watch', portable: null }
   readonly sandbox = { active: false }
   readonly diskBytes = null
+  readonly serverMemory = 'none'
+  readonly untriedWrites = null
   onNpl = (): void => {}
   readonly #process = runningProcess()
   readonly #files: StateFiles
