@@ -18,7 +18,14 @@ import { listSetAside } from './set-aside.ts'
 import { waitUntil } from './wait.ts'
 
 /** What a deploy has added to the project's own files in `bin/`. */
-const ADDED_BY_DEPLOY = ['hp-adapter.mjs', 'hp-first-data', 'hp-gate', 'hp-public', 'hp-public-events']
+const ADDED_BY_DEPLOY = [
+  'hp-adapter.mjs',
+  'hp-first-data',
+  'hp-gate',
+  'hp-private-events',
+  'hp-public',
+  'hp-public-events'
+]
 const LIBRARIES = ['hp-contract.mjs', 'hp_contract.py']
 
 const listNodes = async (network: string): Promise<string[]> =>

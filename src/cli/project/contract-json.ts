@@ -67,6 +67,8 @@ export interface ContractJson extends Record<string, unknown> {
    * any text. The list also applies to past events.
    */
   publicevents?: string[]
+  /** The topics of `emitTo`, in the same form. A closed network refuses a subscription to a topic that is in neither list. Without this key, a user with a key may subscribe to any. */
+  privateevents?: string[]
   /** With true, a node asks the option `gate` of `serve` before a stranger's request enters a ledger. */
   gate?: boolean
   env?: string[]
@@ -117,6 +119,7 @@ const KEYS = new Map<string, Read>([
   ],
   ['unsignedinputs', CONFIG_KEYS.unsignedinputs.read],
   ['publicevents', readPublicEvents],
+  ['privateevents', readPublicEvents],
   ['gate', accept('true or false', (value) => typeof value === 'boolean')],
   ['adapteroptions', readAdapterOptions],
   ['data', readDataPaths],

@@ -257,7 +257,7 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
   const own = await list(join(output, 'bin'), [output, root, folder], options.signal, included)
   const listing = await withListFiles(
     own,
-    { included, publicEvents: json.publicevents, gate: json.gate },
+    { included, publicEvents: json.publicevents, privateEvents: json.privateevents, gate: json.gate },
     options.workDir
   )
   const written = {

@@ -1,4 +1,4 @@
-/** The key `publicevents` of contract.json, which becomes a file of the program. */
+/** The keys `publicevents` and `privateevents` of contract.json, which become files of the program. */
 import { isPublicPattern } from '../../base/codec/events/topics.ts'
 import { showValue, WrongValue } from '../../config/specs.ts'
 import { PUBLIC_TOPICS_MAX } from '../../governance/programs/public-events.ts'

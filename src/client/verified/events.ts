@@ -30,7 +30,7 @@ export interface VerifiedFeed {
   cursor(): string | null
   /** @param age counts from the question, because the node may have held the answer back */
   take(messages: StreamMessage[], bytes: number, age: Age): void
-  /** The validators have signed an answer to `read` that is no state, or that no topic can have events. */
+  /** The validators have signed an answer to `read` that is no state, or that a topic can have no events. */
   fail(error: HotPocketClientError): void
   /** The node has proven nothing. */
   retry(reason: string): void

@@ -86,9 +86,11 @@ export class EventRanges {
       return gapOf(loss, String(Math.min(lostTo, end)))
     }
     const reached = await this.cursorAt(last, asker)
-    if (choice.listed.length === 0 && last === end && this.signsUnlisted()) {
-      const reason = describeUnlisted(choice.patterns, published)
-      lines.push(encodeStatus({ type: 'unlisted', reason, isAddressable: !published.addressesNobody }, JSON_LINES))
+    // Only the client knows whether its key is one to which events can be addressed.
+    const reason = describeUnlisted(choice.patterns, published, false)
+    if (reason !== null && last === end && this.signsUnlisted()) {
+      const isAddressable = describeUnlisted(choice.patterns, published, true) === null
+      lines.push(encodeStatus({ type: 'unlisted', reason, isAddressable }, JSON_LINES))
     }
     lines.push(encodeStatus({ type: 'progress', isLive: last === end, cursor: reached }, JSON_LINES))
     return { cursor: reached, bytes: Buffer.concat(lines) }

@@ -15,8 +15,8 @@ export interface PublicTopics {
   /** Differs between any two lists of one node. */
   readonly id: string
   readonly patterns: readonly string[]
-  /** True if the program cannot address events, so that a key gets no more than these topics. */
-  readonly addressesNobody?: boolean
+  /** The topics of the program's addressed events. Without this list, any topic may have some. */
+  readonly addressed?: readonly string[] | null
 }
 
 /** What an open network publishes, and what an integration gets in any network. */
@@ -40,7 +40,7 @@ export interface Choice extends Wish {
   key: string
 }
 
-function overlap(listed: string, wanted: string): boolean {
+export function overlap(listed: string, wanted: string): boolean {
   const suffix = suffixOf(listed)
   if (suffix !== null) return prefixOf(wanted) !== null || wanted.endsWith(suffix)
   return covers(listed, wanted) || covers(wanted, listed)

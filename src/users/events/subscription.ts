@@ -61,7 +61,7 @@ export class ServedSubscription {
   readonly subscriber: Subscriber
   readonly #hub: SubscriptionHost
   /** Null until the public topics are known. A deploy can change them. */
-  #chosen: { published: PublicTopics; choice: Choice } | null = null
+  #chosen: { published: PublicTopics; choice: Choice; refusal: Refusal | null } | null = null
   #reader: Reader
   #cursor: Cursor
   /** The ledger up to which the subscriber knows of withheld events. */
@@ -126,7 +126,7 @@ export class ServedSubscription {
     const choice = this.#choose()
     // Without a first answer, a refusal can still become the status of an HTTP response.
     if (choice === null && !this.#hasBegun && !this.#isBehindDue) return
-    const refusal = this.#findRefusal()
+    const refusal = this.#chosen?.refusal ?? null
     if (refusal !== null && choice?.masks.length === 0) return void this.#hub.end(this, refusal)
     this.#hasBegun = true
     const isLive = choice !== null && !this.#isWaiting && this.#advance(choice)
@@ -146,23 +146,22 @@ export class ServedSubscription {
     this.#send()
   }
 
-  /** Refuses a subscriber to whom the program can send nothing on any of its topics. */
-  #findRefusal(): Refusal | null {
-    if (this.#chosen === null) return null
-    const { published, choice } = this.#chosen
+  /** Refuses a subscriber to whom the program can send nothing on one of its topics. */
+  #findRefusal(published: PublicTopics, choice: Choice): Refusal | null {
     const { user, hearsOfWithheld } = this.subscriber
     // A live list names topics that its contract need not use, and checks its rows itself.
-    const mayWait = user !== undefined && (hearsOfWithheld || !published.addressesNobody)
-    if (choice.listed.length > 0 || mayWait) return null
-    return { code: 'not_public', reason: describeUnlisted(choice.patterns, published), isFinal: true }
+    if (hearsOfWithheld && (user !== undefined || choice.listed.length > 0)) return null
+    const reason = describeUnlisted(choice.patterns, published, user !== undefined)
+    return reason === null ? null : { code: 'not_public', reason, isFinal: true }
   }
 
   #choose(): Choice | null {
     const published = this.subscriber.isIntegration ? ALL_TOPICS : this.#hub.publicTopics
     if (published === null) this.#chosen = null
     else if (published !== this.#chosen?.published) {
-      this.#chosen = { published, choice: choose(this.subscriber, published) }
-      this.#reader = { ...this.#reader, masks: this.#chosen.choice.masks }
+      const choice = choose(this.subscriber, published)
+      this.#chosen = { published, choice, refusal: this.#findRefusal(published, choice) }
+      this.#reader = { ...this.#reader, masks: choice.masks }
     }
     return this.#chosen?.choice ?? null
   }

@@ -6,7 +6,7 @@
  */
 import type { Logger } from 'pino'
 import { covers, isListed } from '../../base/codec/events/topics.ts'
-import type { PublicTopics } from './choice.ts'
+import { overlap, type PublicTopics } from './choice.ts'
 import type { LedgerEvents } from './ledger-events.ts'
 import type { Subscriber } from './types.ts'
 
@@ -14,13 +14,21 @@ import type { Subscriber } from './types.ts'
 const TOPICS_LOGGED = 8
 
 export const describeWithheld = (topic: string): string =>
-  `only integrations get the events on ${topic}, because the network is closed. To reach some users, use emitTo. To let anybody read them, add the topic to "publicevents" in contract.json`
+  `only integrations get the events on ${topic}, because the network is closed. To reach some users, use emitTo, and add the topic to "privateevents" in contract.json. To let anybody read them, add it to "publicevents"`
 
-/** Why a subscriber can get nothing on patterns that are not public: it has no key, or the program addresses nobody. */
-export function describeUnlisted(patterns: readonly string[], { addressesNobody }: PublicTopics): string {
-  const topics = patterns.join(', ')
-  if (addressesNobody) return describeWithheld(topics)
-  return `the network is closed, and its contract.json does not list ${topics} in "publicevents": subscribe with a key (\`--key\`, or a signature over HTTP) to get the events that are addressed to your key, or send an integration's token`
+/** The signals of live lists match every prefix, but nobody who follows `orders/*` waits for one. */
+const serves = (listed: string, wanted: string): boolean =>
+  overlap(listed, wanted) && !(listed === '*:reread' && wanted.endsWith('/*'))
+
+/** Says on which of these patterns a subscriber can get no event, and why. Returns null if each can have some. */
+export function describeUnlisted(patterns: readonly string[], published: PublicTopics, hasKey: boolean): string | null {
+  const without = (wanted: readonly string[], list: readonly string[]) =>
+    wanted.filter((pattern) => !list.some((each) => serves(each, pattern)))
+  const notPublic = without(patterns, published.patterns)
+  const unlisted = without(notPublic, published.addressed ?? ['*'])
+  if (unlisted.length > 0) return describeWithheld(unlisted.join(', '))
+  if (hasKey || notPublic.length === 0) return null
+  return `the network is closed, and its contract.json does not list ${notPublic.join(', ')} in "publicevents": subscribe with a key (\`--key\`, or a signature over HTTP) to get the events that are addressed to your key, or send an integration's token`
 }
 
 /**

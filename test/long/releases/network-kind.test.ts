@@ -55,6 +55,9 @@ it.for(['open', 'closed'])(
     const project = join(base, 'project')
     await succeed('init', project, '--template', 'node')
     await writeFile(join(project, 'bin/contract.mjs'), CONTRACT)
+    // The old command does not know this key.
+    const json = join(project, 'contract.json')
+    await writeFile(json, JSON.stringify({ ...JSON.parse(await readFile(json, 'utf8')), privateevents: undefined }))
     await runOld('new', join(base, 'a'), '--binary', project, ...(isOpen ? ['--open'] : []))
     const a = await startOld('a')
     await runOld('join', join(base, 'b'), (await runOld('invite', a.dir)).trim(), '--no-start')
@@ -62,7 +65,6 @@ it.for(['open', 'closed'])(
     await b.waitFor('its admission', ({ role }) => role === 'validator', PATIENCE_MS)
 
     // The new command deploys the list to nodes that have not been restarted yet.
-    const json = join(project, 'contract.json')
     await writeFile(json, JSON.stringify({ ...JSON.parse(await readFile(json, 'utf8')), publicevents: ['news'] }))
     await succeed('deploy', a.dir, b.dir, project, '--wait', '180')
 

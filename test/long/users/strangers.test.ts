@@ -98,6 +98,11 @@ async function listPorts(pid: number): Promise<number[]> {
 
 beforeAll(async () => {
   await writeFile(join(network.project, 'bin/contract.mjs'), CONTRACT)
+  const json = join(network.project, 'contract.json')
+  await writeFile(
+    json,
+    (await readFile(json, 'utf8')).replace('"privateevents": []', '"privateevents": ["invoices/yours"]')
+  )
   node = await network.start(await network.found('node'))
   fullId = (await adminRequest(node.dir, '/v1/id')).fullNetworkId as string
   const client = await HotPocketClient.connect(node.userUrl, { keyPair: ada })

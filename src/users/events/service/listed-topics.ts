@@ -10,7 +10,7 @@ import type { Hash } from '../../../base/model/index.ts'
 import { messageOf } from '../../../base/util/thrown.ts'
 import type { AgreedChain } from '../../../engine/api/engine.ts'
 import type { Programs } from '../../../governance/deploy/programs.ts'
-import { mayAddressEvents, readPublicTopics } from '../../../governance/programs/public-events.ts'
+import { PRIVATE_EVENTS_FILE, PUBLIC_EVENTS_FILE, readTopics } from '../../../governance/programs/public-events.ts'
 import type { PublicTopics } from '../choice.ts'
 
 const RETRY_MS = 1000
@@ -53,10 +53,10 @@ export class ListedTopics {
     this.#latest = reading
     programs
       .findBin(program)
-      .then((bin) => Promise.all([readPublicTopics(bin), mayAddressEvents(bin)]))
+      .then((bin) => Promise.all([readTopics(bin, PUBLIC_EVENTS_FILE), readTopics(bin, PRIVATE_EVENTS_FILE)]))
       .then(
-        ([patterns, mayAddress]) => {
-          reading.topics = { id: program ?? 'original', patterns, addressesNobody: !mayAddress }
+        ([patterns, addressed]) => {
+          reading.topics = { id: program ?? 'original', patterns: patterns ?? [], addressed }
           this.onRead()
         },
         (error: unknown) => {

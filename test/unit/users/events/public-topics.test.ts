@@ -4,7 +4,6 @@ import { type Logger, pino } from 'pino'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import type { ConsensusConfig } from '../../../../src/base/model/index.ts'
 import { parseContractJson } from '../../../../src/cli/project/contract-json.ts'
-import { mayAddressEvents } from '../../../../src/governance/programs/public-events.ts'
 import type { PublicTopics } from '../../../../src/users/events/choice.ts'
 import { ListedTopics } from '../../../../src/users/events/service/listed-topics.ts'
 import { makeTempDir } from '../../../helpers/cluster.ts'
@@ -70,25 +69,33 @@ describe('in a closed network', () => {
     expect(listeners[0]?.heard).toEqual([])
   })
 
-  it('a subscription is refused only if none of its topics can have events, and after the stored ones', async () => {
-    const topics = { ...listOf('prices/*'), addressesNobody: true }
+  it('a subscription is refused if one of its topics can have no events, and after the stored ones', async () => {
+    const topics = { ...listOf('prices/*', '*:reread'), addressed: ['orders/*'] }
     const { subscribe } = startClosed(topics, new MemoryArchive(['', `prices/gold 1\n~${ADA} invoices/8 2\n`]))
     const listeners = [
       subscribe(['invoices/*', 'prices/*'], '0'),
-      // These are the topics of a live list in release 0.13, which does not ask for the message `withheld`.
-      subscribe(['prices/*', 'prices:*', '*:reread'], '0', { user: ADA }),
-      subscribe(['invoices/*'], '0', { user: ADA }),
-      subscribe(['prices/*'], '0', { user: ADA }),
+      subscribe(['orders/*', 'prices/*'], '0'),
+      subscribe(['invoices/*', 'orders/*'], '0', { user: ADA }),
+      subscribe(['orders/7', 'prices/*', 'bills:*'], '0', { user: ADA }),
+      subscribe(['*'], '0'),
       subscribe(['invoices/*'], '0', { user: ADA, hearsOfWithheld: true })
     ]
     await pass()
-    expect(listeners.map(({ values, refusal }) => [values, refusal?.code])).toEqual([
+    expect(listeners.map(({ values, refusal }) => [values, refusal?.reason])).toEqual([
+      [[1], expect.stringContaining('only integrations get the events on invoices/*,')],
+      [[1], expect.stringMatching(/does not list orders\/\* in .*with a key/)],
+      [[2], expect.stringContaining('only integrations get the events on invoices/*,')],
       [[1], undefined],
-      [[1], undefined],
-      [[2], 'not_public'],
       [[1], undefined],
       [[2], undefined]
     ])
+  })
+
+  it('the live lists of release 0.13 go on with a program that does not list its private topics', async () => {
+    const { subscribe } = startClosed(listOf('prices/*'), new MemoryArchive(['', 'prices/gold 1\n']))
+    const list = subscribe(['prices/*', 'prices:*'], '0', { user: ADA })
+    await pass()
+    expect([list.values, list.refusal?.code]).toEqual([[1], undefined])
   })
 
   it("a stranger waits for a new program's list, and then gets what that lists", async () => {
@@ -148,19 +155,6 @@ it("the public topics are those of the agreed program, and unknown until that pr
   chain.agreed = { program: 'next' } as ConsensusConfig
   expect(topics.current).toBeNull()
   await expect.poll(() => topics.current?.patterns, { timeout: 30_000 }).toEqual([])
-})
-
-it.for([
-  [false, { 'hp-contract.mjs': 'emitTo', 'hp-contract.d.mts': 'emitTo', 'contract.mjs': 'ledger.emit("a")' }],
-  [false, { 'hp_contract.py': 'emit_to', 'contract.py': 'ledger.emit("a")' }],
-  [true, { 'hp-contract.mjs': '', 'orders.mjs': 'const { emitTo: tell } = ledger' }],
-  [true, { 'hp-contract.mjs': '', 'contract.mjs': 'import { announce } from "./hp-contract.mjs"' }],
-  [true, { 'hp_contract.py': '', 'contract.py': 'ledger.emit_to(user, "a")' }],
-  [true, { 'contract.sh': 'echo "~$user a 1"' }]
-] as const)('a program may address events: %s for %j', async ([expected, files]) => {
-  const bin = await makeTempDir()
-  for (const [name, text] of Object.entries(files)) await writeFile(join(bin, name), text)
-  expect(await mayAddressEvents(bin)).toBe(expected)
 })
 
 it.for(['prices/*', ['a b'], ['*a*'], [''], [7], Array(257).fill('a')])(
