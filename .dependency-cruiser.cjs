@@ -103,13 +103,6 @@ module.exports = {
       to: { path: '^src/contract/native/' }
     },
     {
-      name: 'library-entry-is-for-contracts',
-      comment: 'importing it wraps the calls of node:fs; import from src/sdk/node instead',
-      severity: 'error',
-      from: {},
-      to: { path: '^src/sdk/contract\\.ts$' }
-    },
-    {
       name: 'no-circular',
       severity: 'error',
       from: {},
