@@ -28,6 +28,8 @@ export interface BankOptions {
   emits?: boolean
   /** The bank `node` gets a gate, which admits a transfer only from an account that can pay it. */
   hasGate?: boolean
+  /** Keys of every node's hp.cfg that differ from those of `devnet`. */
+  settings?: Record<string, unknown>
 }
 
 const GATE = `({ text }, { state }) => {
@@ -50,7 +52,7 @@ async function seedState(state: string, database: string): Promise<void> {
 
 /** The network that `devnet` makes for a project with the bank. Its users go through the client library. */
 export async function createBankCluster(site: Site, options: BankOptions): Promise<Cluster> {
-  const { name, accounts, window, packageDir = PACKAGE_DIR, database } = options
+  const { name, accounts, window, packageDir = PACKAGE_DIR, database, settings = {} } = options
   const { HotPocketClient, wsOpener }: Library = await import(
     pathToFileURL(join(packageDir, 'dist/client/node.js')).href
   )
@@ -62,7 +64,7 @@ export async function createBankCluster(site: Site, options: BankOptions): Promi
   }
   if (options.hasGate) await addGate(contract)
   if (database !== undefined) await seedState(join(contract, 'state'), database)
-  const { urlOf, ...devnet } = await createDevnet(site, { packageDir, contract, sandbox: 'on' })
+  const { urlOf, ...devnet } = await createDevnet(site, { packageDir, contract, sandbox: 'on', settings })
   // Each node now has its own copy.
   await rm(join(contract, 'state'), { recursive: true, force: true })
   const books = new Books(accounts)

@@ -20,6 +20,7 @@ import {
   findDifference,
   formatStart,
   GATED,
+  LENIENT,
   parseStarts,
   type Setup,
   STARTS_MIN,
@@ -39,6 +40,7 @@ const USAGE = `usage: npm run bench bank -- [options]
   --before DIR    another built copy, such as the last release
   --control       also runs a second network of the compared copy, whose ratios should be 1
   --gate          also runs the compared copy with a gate in the bank, which needs the library for Node.js
+  --lenient       also runs the compared copy with strictanswers 0, which matters with 5 or 6 --nodes
   --rivals LIST   of ${RIVALS.join()}, or none (default: one or two, by row)
   --rows LIST     of ${ROW_NAMES.join()}
                   (default: the published ones, ${MAIN_ROWS.join()})
@@ -76,6 +78,7 @@ const { values } = parseOptions(USAGE, {
     before: { type: 'string' },
     control: { type: 'boolean' },
     gate: { type: 'boolean' },
+    lenient: { type: 'boolean' },
     rivals: { type: 'string' },
     rows: { type: 'string' },
     starts: { type: 'string', default: String(STARTS_MIN) },
@@ -92,6 +95,7 @@ const builds = new Map([[SUBJECT, readBuild('this', values.this)]])
 if (values.before !== undefined) builds.set(BEFORE, readBuild('before', values.before))
 if (values.control) builds.set(CONTROL, readBuild('this', values.this))
 if (values.gate) builds.set(GATED, readBuild('this', values.this))
+if (values.lenient) builds.set(LENIENT, readBuild('this', values.this))
 const chosenRivals = values.rivals === 'none' ? [] : readList('rivals', values.rivals, RIVALS)
 const wantedStarts = readCount(values.starts, 'starts', 1)
 const losesNode = rows.some((name) => name === 'start' || rowOf(name).scene.hasOneDown)
@@ -110,12 +114,14 @@ const method = {
   warmUpScale: readScale(values['warm-up'], 'warm-up')
 }
 
-function ownSystem(packageDir: string, { sqliteAccounts, isOnNodeSqlite }: Scene, hasGate: boolean): System {
+function ownSystem(packageDir: string, { sqliteAccounts, isOnNodeSqlite }: Scene, contender: string): System {
+  const hasGate = contender === GATED
+  const common = { window, packageDir, settings: contender === LENIENT ? { strictanswers: 0 } : {} }
   if (sqliteAccounts === undefined)
-    return (site) => createBankCluster(site, { name: library, accounts, window, packageDir, hasGate })
+    return (site) => createBankCluster(site, { ...common, name: library, accounts, hasGate })
   const name = isOnNodeSqlite ? 'node-sqlite' : 'sqlite'
   const database = cache.database(sqliteAccounts)
-  return (site) => createBankCluster(site, { name, accounts: sqliteAccounts, window, packageDir, database })
+  return (site) => createBankCluster(site, { ...common, name, accounts: sqliteAccounts, database })
 }
 
 function rivalSystem(name: Rival): System {
@@ -129,7 +135,7 @@ function rivalSystem(name: Rival): System {
 function systemsOf(row: RowName): Map<string, System> {
   const { scene, rivals } = rowOf(row)
   const systems = new Map<string, System>()
-  for (const [name, dir] of builds) systems.set(name, ownSystem(dir, scene, name === GATED))
+  for (const [name, dir] of builds) systems.set(name, ownSystem(dir, scene, name))
   for (const name of rivals.length === 0 ? [] : (chosenRivals ?? rivals)) systems.set(name, rivalSystem(name))
   return systems
 }

@@ -10,6 +10,8 @@ export const BEFORE = 'before'
 export const CONTROL = 'copy'
 /** The compared build, with a gate in its bank. */
 export const GATED = 'gated'
+/** The compared build, with `strictanswers` 0. */
+export const LENIENT = 'lenient'
 
 /** A published row rests on at least so many starts. */
 export const STARTS_MIN = 5

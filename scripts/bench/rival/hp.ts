@@ -16,6 +16,7 @@ interface DevnetOptions {
   contract: string
   sandbox: 'on' | 'off'
   runtime?: string
+  settings?: Record<string, unknown>
 }
 
 /** The network that `devnet` of the built copy in `packageDir` makes, with the C echo contract. */
@@ -44,7 +45,7 @@ interface Devnet extends Omit<Cluster, 'window' | 'connect' | 'connectCrowd'> {
 /** A cluster without its users. */
 export async function createDevnet(
   site: Site,
-  { packageDir, contract, sandbox, runtime }: DevnetOptions
+  { packageDir, contract, sandbox, runtime, settings }: DevnetOptions
 ): Promise<Devnet> {
   const load = (file: string) => import(pathToFileURL(join(packageDir, 'dist/cli/devnet', file)).href)
   const { openNetwork }: Networks = await load('network.js')
@@ -64,7 +65,7 @@ export async function createDevnet(
   )
   const roles = site.observers ? { unl: await readUnl(dirs.slice(0, -site.observers)), restrict: false } : {}
   for (const [index, dir] of dirs.entries())
-    await writeConfig(dir, { ...configs[index], ...detours[index], ...roles, sandbox })
+    await writeConfig(dir, { ...configs[index], ...detours[index], ...roles, ...settings, sandbox })
   const urls = userUrls(network)
   let keys: string[] | undefined
   const readKeys = async (): Promise<string[]> =>
