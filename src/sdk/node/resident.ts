@@ -16,7 +16,7 @@ import { marks } from './marks.ts'
 import { EVENTS } from './outputs.ts'
 import type { Line, Listener } from './party.ts'
 import { watchForLoops } from './stuck.ts'
-import { watchLeftovers, whenIdle, withoutExit } from './unfinished.ts'
+import { watchLeftovers, whenIdle } from './unfinished.ts'
 import type { Writes } from './write-frame.ts'
 
 interface Frame {
@@ -58,6 +58,10 @@ class Channel implements Line {
       })
   }
 
+  get hasFrames(): boolean {
+    return this.#frames.length > 0
+  }
+
   /** Returns null when the node has no more work. */
   async nextJob(): Promise<{ facts: JobFacts; inputs: Map<string, string> } | null> {
     const inputs = new Map<string, string>()
@@ -91,7 +95,7 @@ class Channel implements Line {
 
   /** Reads that have arrived together are answered in one write, since each write wakes the node. */
   answer(frames: string): void {
-    if (this.#frames.length === 0 || this.#unsent.length + frames.length > UNSENT_BYTES_MAX) this.write(frames)
+    if (!this.hasFrames || this.#unsent.length + frames.length > UNSENT_BYTES_MAX) this.write(frames)
     else this.#unsent += frames
   }
 
@@ -146,8 +150,9 @@ export async function serveResident(fds: [number, number], contract: Contract): 
   // Log rotation sends this signal to whole services. It would open a debugger, with the node's rights where no sandbox is.
   process.on('SIGUSR1', () => {})
   const channel = new Channel(fds)
+  const isAdapter = marks.proposedMs !== 0
   // An adapter has its own timeout, and its stack says nothing about the program that it waits for.
-  const watch = marks.proposedMs === 0 ? watchForLoops() : null
+  const watch = isAdapter ? null : watchForLoops()
   let seen: { state?: string | undefined; lcl?: string; time?: string } = {}
   let cache: Cache = {}
   for (let job = await channel.nextJob(); job !== null; job = await channel.nextJob()) {
@@ -168,19 +173,20 @@ export async function serveResident(fds: [number, number], contract: Contract): 
       { facts, users: facts.users, inputOf, line: facts.readonly ? null : channel, leaveToNode, cache },
       contract
     )
-    await withoutExit(async () => {
-      watch?.begin()
-      const outputs = await execution.run()
+    watch?.begin()
+    const outputs = await execution.run()
+    // What a handler has left running belongs to this ledger, as it does in a process that exits. The reads of a group
+    // share that wait, like the requests of a ledger: the node uses no answer before it has the last.
+    if (isAdapter || !facts.readonly || !channel.hasFrames) {
       const unwatch = watchLeftovers()
-      // What a handler has left running belongs to this ledger, as it does in a process that exits.
       await new Promise<void>(whenIdle)
       unwatch()
-      watch?.end()
-      let frames = ''
-      for (const [user, data] of outputs)
-        frames += user === EVENTS ? frameOf('events', '-', data) : frameOf('output', user, data)
-      if (execution.sqliteVersion !== undefined) frames += frameOf('sqlite', '-', execution.sqliteVersion)
-      channel.answer(frames + frameOf('done', '-', ''))
-    })
+    }
+    watch?.end()
+    let frames = ''
+    for (const [user, data] of outputs)
+      frames += user === EVENTS ? frameOf('events', '-', data) : frameOf('output', user, data)
+    if (execution.sqliteVersion !== undefined) frames += frameOf('sqlite', '-', execution.sqliteVersion)
+    channel.answer(frames + frameOf('done', '-', ''))
   }
 }

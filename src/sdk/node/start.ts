@@ -17,7 +17,8 @@ export async function start(handle: Handler, options: ServeOptions = {}): Promis
   const given = fs.fstatSync(0).isCharacterDevice() ? undefined : parseJson(fs.readFileSync(0, 'utf8'))
   const list = given as (FdList & { resident?: [number, number] }) | undefined
   const contract = { ...options, handle, tree: new Tree() }
-  if (list?.resident !== undefined) return serveResident(list.resident, contract).catch(fail)
+  const resident = list?.resident
+  if (resident !== undefined) return withoutExit(() => serveResident(resident, contract)).catch(fail)
   if (list?.user === undefined) {
     throw new Error('a node with the fdlist interface must start this contract: try `hp-p2p dev`')
   }
