@@ -101,7 +101,14 @@ const sodium = (shorten) => [
   )
 ]
 
-/** A segmenter loads Unicode tables for 15 ms, and most processes never wrap a text. */
+/** Its patterns for emoji take a fifth of a command's start, and most processes never wrap a text. */
+const lazyWrapping = replacing(
+  /src\/cli\/terminal\/terminal\.ts$/,
+  "import wrapAnsi from 'wrap-ansi'",
+  "const wrapAnsi = (...args) => require('wrap-ansi').default(...args)"
+)
+
+/** A segmenter loads Unicode tables for 15 ms, and most texts need none. */
 const lazySegmenter = replacing(
   /wrap-ansi\/(node_modules\/string-width\/)?index\.js$/,
   'const segmenter = new Intl.Segmenter()',
@@ -140,6 +147,7 @@ export const PLUGINS = [
   sharedBuiltins,
   lazyLibraries,
   levelBinding,
+  lazyWrapping,
   lazySegmenter,
   ...sodium()
 ]

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest'
-import { createProgram, MODULES } from '../../../src/cli/start/program.ts'
+import { createProgram } from '../../../src/cli/start/program.ts'
 
 const WHOLE = await createProgram()
-const FREQUENT = MODULES.flatMap(([, ...frequent]) => frequent)
+const NAMES = WHOLE.commands.map((command) => command.name()).filter((name) => name !== 'completion')
 
-it.each(FREQUENT)('loads %s without the others, as the whole program has it', async (name) => {
+it.each(NAMES)('loads %s without the others, as the whole program has it', async (name) => {
   const [quick, whole] = [await createProgram(name), WHOLE].map(({ commands }) => ({
     count: commands.length,
     help: commands.find((command) => command.name() === name)?.helpInformation()
