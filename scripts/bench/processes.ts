@@ -9,6 +9,8 @@ export interface Usage {
   cpuS: number
   /** Resident memory of the process, bytes. */
   rssBytes: number
+  /** The part of it that no file backs, which the kernel can neither drop nor share with other nodes. */
+  anonymousBytes: number
 }
 
 /** CPU ticks of a process itself, and of the children that it has waited for. */
@@ -60,8 +62,9 @@ export const endedChildrenMs = (): number => (1000 * ticksOf(process.pid).childr
 /** Reads the resource usage of a process from /proc. */
 export function usageOf(pid: number): Usage {
   const ticks = ticksOfTree(pid).reduce((sum, [, { own, children }]) => sum + own + children, 0)
-  const rssKib = /VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1] ?? '0'
-  return { cpuS: ticks / TICKS_PER_SECOND, rssBytes: Number(rssKib) * 1024 }
+  const status = readFileSync(`/proc/${pid}/status`, 'utf8')
+  const bytesOf = (name: string): number => 1024 * Number(new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(status)?.[1] ?? 0)
+  return { cpuS: ticks / TICKS_PER_SECOND, rssBytes: bytesOf('VmRSS'), anonymousBytes: bytesOf('RssAnon') }
 }
 
 export interface Load {

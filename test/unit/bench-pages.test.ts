@@ -4,7 +4,7 @@ import { drawChart } from '../../scripts/bench/bank/chart.ts'
 import { type PAGES, withResults } from '../../scripts/bench/bank/pages.ts'
 import { formatRatio } from '../../scripts/bench/bank/report.ts'
 import { formatStart, parseStarts, type Start } from '../../scripts/bench/bank/results.ts'
-import { MAIN_ROWS, rowOf } from '../../scripts/bench/bank/rows.ts'
+import { ANONYMOUS, MAIN_ROWS, rowOf } from '../../scripts/bench/bank/rows.ts'
 
 const build = { version: '0.7.0', digest: 'a' }
 const setup = {
@@ -47,6 +47,12 @@ describe('the published comparison', () => {
     const starts = startsOf(2, 2, 2, 2, 2)
     delete starts[0]?.rows[row]
     expect(() => write('README.md', starts)).toThrow(`the row ${row} has 4 of 5 starts`)
+  })
+
+  it('gives the anonymous memory of both systems', () => {
+    const memory = { this: { MiB: 120, [ANONYMOUS]: 60 }, 'comet-bank': { MiB: 80, [ANONYMOUS]: 30 } }
+    const starts = startsOf(2, 2, 2, 2, 2).map((start) => ({ ...start, rows: { ...start.rows, memory } }))
+    expect(write('docs/figures.md', starts)).toContain('60 MiB for hp-p2p and 30 MiB for CometBFT, a ratio of 2.00')
   })
 
   it('names the delay that was measured', () => {

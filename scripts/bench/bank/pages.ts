@@ -12,7 +12,7 @@ import {
   summarise
 } from './results.ts'
 import { RETURN } from './return.ts'
-import { DELAY_MS, MAIN_ROWS, NEAR_MS, type RowName, rowOf } from './rows.ts'
+import { ANONYMOUS, DELAY_MS, MAIN_ROWS, NEAR_MS, type RowName, rowOf } from './rows.ts'
 import type { Ratio } from './statistics.ts'
 
 export const RESULTS_FILE = 'docs/pictures/starts.jsonl'
@@ -79,6 +79,16 @@ function describeControl(starts: readonly Start[], rows: readonly RowName[]): st
   return `\nThe last column is a control, in which a second network ran the same build. ${sound} of its ${compared.length} intervals include 1. By chance, one in twenty does not.`
 }
 
+/** Saved starts of release 0.13 lack this figure. */
+function describeAnonymous(starts: readonly Start[]): string {
+  const isMeasured = figuresOf(starts, 'memory').every((figures) => figures[SUBJECT]?.[ANONYMOUS] !== undefined)
+  const summary = isMeasured ? summarise(starts, 'memory', BANK, ANONYMOUS) : undefined
+  if (summary === undefined) return ''
+  const { value, ratio } = summary
+  const [own, other] = [value * ratio.value, value].map((figure) => formatWithUnit('memory', figure))
+  return `\nThe memory is the resident size, which includes the program's file. Its anonymous part is ${own} for hp-p2p and ${other} for CometBFT, a ratio of ${formatRatio(ratio)}.`
+}
+
 function describeInFigures(starts: readonly Start[]): string {
   const { machine, node, builds, options } = setupOf(starts)
   const rows = [...new Set([...MAIN_ROWS, ...rowsOf(starts)])].filter((row) => findPublishable(starts, row, SUBJECT))
@@ -118,7 +128,7 @@ A ratio is our figure divided by the other's. Lower is better for latency and me
 Its brackets hold the 95 % confidence interval over [fresh starts of all networks](development/benchmarks.md#the-bank). ${failed === 0 ? 'No start failed.' : `Not counted are the starts that failed: ${failed} of ${starts.length}.`}
 
 ${formatTable(['Row', 'Starts', 'hp-p2p', ...columns.map(([, title]) => title)], lines)}
-${describeControl(starts, rows)}`.trimEnd()
+${describeAnonymous(starts)}${describeControl(starts, rows)}`.trimEnd()
 }
 
 /** By their paths in the repository. */

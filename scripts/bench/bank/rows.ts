@@ -242,20 +242,19 @@ const startAfterKill =
     return { 's of CPU': { amount: cpuS, per: 1 }, 'until it answers, s': { amount: readyS, per: 1 } }
   }
 
+export const ANONYMOUS = 'anonymous, MiB'
+
 /** Leaves out applications, because that of CometBFT is tuned to spend memory for speed. */
 const memory: Load =
   ({ cluster }) =>
-  async () => ({
-    MiB: {
-      amount:
-        cluster
-          .pids()
-          .slice(0, cluster.size)
-          .reduce((sum, pid) => sum + usageOf(pid).rssBytes, 0) /
-        2 ** 20,
+  async () => {
+    const usages = cluster.pids().slice(0, cluster.size).map(usageOf)
+    const meanOf = (kind: 'rssBytes' | 'anonymousBytes') => ({
+      amount: usages.reduce((sum, usage) => sum + usage[kind], 0) / 2 ** 20,
       per: cluster.size
-    }
-  })
+    })
+    return { MiB: meanOf('rssBytes'), [ANONYMOUS]: meanOf('anonymousBytes') }
+  }
 
 const ANSWER = { unit: 'ms', rivals: BANK, warmUp: { seconds: 5, load: alone }, seconds: 4 } as const
 const PAUSED = { ...ANSWER, playerOf: loneUser(PAUSE_MS), seconds: 8 }
