@@ -108,6 +108,13 @@ const lazyWrapping = replacing(
   "const wrapAnsi = (...args) => require('wrap-ansi').default(...args)"
 )
 
+/** Every command imports this module, and few measure a disk. */
+const lazyDiskCalls = replacing(
+  /src\/base\/system\/disk-room\.ts$/,
+  "import koffi from 'koffi'",
+  "const koffi = { load: (path) => require('koffi').load(path) }"
+)
+
 /** A segmenter loads Unicode tables for 15 ms, and most texts need none. */
 const lazySegmenter = replacing(
   /wrap-ansi\/(node_modules\/string-width\/)?index\.js$/,
@@ -148,6 +155,7 @@ export const PLUGINS = [
   lazyLibraries,
   levelBinding,
   lazyWrapping,
+  lazyDiskCalls,
   lazySegmenter,
   ...sodium()
 ]
