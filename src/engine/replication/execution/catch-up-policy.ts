@@ -28,7 +28,9 @@
  *     No gain halves the turn        It only holds its lag (largest lag)        1       35         1
  *
  * Three rules outside this file give CPU time to a node that is behind (lag.ts):
- * - The other validators pause for it (../flow-control.ts).
+ * - The other validators pause for it (../flow-control.ts). Without that, it stays behind in the simulator's scene `return`
+ *   under overload. Without the least pause, one run of the bank took 7 s instead of 2 to 3 s after its copy, but its
+ *   users waited 190 ms instead of 420 to 520 ms.
  * - It follows by certified ledgers, and leaves proposals and votes unchecked (../driver/postponed-gossip.ts).
  * - Its scrubs and its backfill wait (`Backlog.yieldToReturn`).
  *
