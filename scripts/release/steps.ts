@@ -4,17 +4,16 @@ import { tierOf } from '../../test/helpers/tiers.ts'
 import { TEST_FILES } from '../../test/helpers/used-files.ts'
 import { COMMITTED, HISTORY, MALLOC_DEBUG, MICROMAMBA, OWN_CHECKOUT, ROOT, SANDBOX } from './needs.ts'
 import { SEARCHES } from './searches.ts'
-import { KNOWN_SEEDS } from './seeds.ts'
 import { type Step, scriptStep, VITEST } from './step.ts'
 
 /** It installs and builds anew, so nothing can run beside it. It goes on without a package that it cannot install. */
 const GATE: Step = {
   name: 'ci',
-  command: `HP_LONG_FOLLOWS=1 .ci/run 2>&1 | tee "$SCRATCH/log"
+  command: `HP_LONG_FOLLOWS=1 HP_CHECK_HEAP=1 .ci/run 2>&1 | tee "$SCRATCH/log"
   if grep '^Missing: ' "$SCRATCH/log"; then exit 1; fi`,
   dependsOn: () => true,
   alone: 'first',
-  needs: [ROOT, SANDBOX, HISTORY, MICROMAMBA]
+  needs: [ROOT, SANDBOX, HISTORY, MICROMAMBA, MALLOC_DEBUG]
 }
 
 /**
@@ -26,19 +25,6 @@ const CHECK_INSTALL = `git clone --quiet . "$SCRATCH/checkout"
   cp -a node_modules/{*,.bin,.package-lock.json} "$SCRATCH/checkout/node_modules"
   cd "$SCRATCH/checkout"
   node scripts/check-install.ts --npm 12`
-
-/** With these variables, glibc aborts at a write past a block, be it by our native code, a library or Node.js. */
-const HEAP_CHECK = scriptStep(
-  'heap-check',
-  `MALLOC_CHECK_=3 LD_PRELOAD=libc_malloc_debug.so.0 HP_TIER=quick ${VITEST}`,
-  MALLOC_DEBUG
-)
-
-/** It depends on the same files as the search that has found the seeds. */
-function replay(search: string, seeds: number[], script: string): Step {
-  const step = scriptStep(search, `for seed in ${seeds.join(' ')}; do node ${script} --seed "$seed" --count 1; done`)
-  return { ...step, name: `${search}-known` }
-}
 
 function longTest(file: string): Step {
   const check = checkOfTest(file)
@@ -54,9 +40,6 @@ function longTest(file: string): Step {
 export const RELEASE_STEPS: Step[] = [
   GATE,
   scriptStep('install', CHECK_INSTALL, COMMITTED),
-  { ...HEAP_CHECK, dependsOn: (file) => tierOf(file) === 'quick' || HEAP_CHECK.dependsOn(file) },
-  replay('core', KNOWN_SEEDS.core, 'scripts/sim/seeds.ts'),
-  replay('whole-nodes', KNOWN_SEEDS.wholeNodes, 'scripts/sim/seeds.ts --whole'),
   ...TEST_FILES.filter((file) => tierOf(file) === 'long').map(longTest)
 ]
 

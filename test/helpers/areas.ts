@@ -112,7 +112,7 @@ export const AREAS: Area[] = [
     'src/contract/',
     EXECUTED,
     PARSED,
-    'step:chaos step:histories step:whole-nodes step:heap-check',
+    'step:chaos step:histories step:whole-nodes',
     'old-libraries',
     UPGRADES
   ),

@@ -40,7 +40,6 @@ it.each([
   ['src/users/http/body.ts', 'fuzz-ports'],
   ['src/operator/backup/new.ts', 'engine/power-cut'],
   ['src/users/webhooks/new.ts', 'engine/histories'],
-  ['test/unit/storage/state/long-paths.test.ts', 'heap-check'],
   ['src/consensus/quorum.ts', 'core'],
   ['test/helpers/cluster.ts', 'engine/absence'],
   ['test/helpers/seeded-properties.ts', 'engine/state-store'],

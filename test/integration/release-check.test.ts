@@ -367,7 +367,7 @@ describe('the list', () => {
         encoding: 'utf8'
       })
     const { stdout } = list()
-    expect(stdout).toContain('core-known')
+    expect(stdout).toContain('long/sim/known-seeds')
     expect(stdout).not.toContain('--seed "$SEED"')
     expect(list('core').stderr).toContain('core is a search: add --explore')
     expect(list('core', '--explore').stdout).toContain('--seed "$SEED"')
