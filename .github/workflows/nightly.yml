@@ -34,6 +34,8 @@ jobs:
             topologies,
             drawn-servers,
             verdicts,
+            stores,
+            party-line,
             properties,
             core,
             search,

@@ -16,6 +16,17 @@ const VERDICTS = [
   'test/unit/users/webhooks/replies.test.ts'
 ]
 
+/** These draw histories of backups and of the state's files. CI gives them only a few too. */
+const STORES = [
+  'test/integration/operator/backup/retention.test.ts',
+  'test/integration/storage/state/cut-sync.property.test.ts',
+  'test/integration/storage/state/outside-changes.test.ts',
+  'test/integration/storage/state/preserve.test.ts'
+]
+
+/** Their seeds are fixed, but too many for a release. */
+const PARTY_LINE = ['test/integration/sdk/collect.test.ts', 'test/integration/sdk/median.test.ts']
+
 const PROPERTIES = TEST_FILES.filter((file) => tierOf(file) !== 'long' && textOf(file).includes("from 'fast-check'"))
 
 const WITH_OPERATIONS = ['node-state', 'python-db', 'web-server', 'web-site']
@@ -52,6 +63,8 @@ export const SEARCHES: Step[] = [
     `HP_TIER=quick,ci HP_FAIL_ON_SKIP=1 HP_LONG=1 HP_SEED="$SEED" HP_SEEDS=200 ${VITEST} ${VERDICTS.join(' ')}`,
     PYTHON
   ),
+  scriptStep('stores', `HP_TIER=ci HP_LONG=1 HP_SEED="$SEED" ${VITEST} ${STORES.join(' ')}`),
+  scriptStep('party-line', `HP_TIER=ci HP_LONG=1 ${VITEST} ${PARTY_LINE.join(' ')}`),
   scriptStep('properties', `HP_TIER=quick,ci HP_SEED="$SEED" ${VITEST} ${PROPERTIES.join(' ')}`, PYTHON),
   scriptStep('core', 'node scripts/sim/seeds.ts --seed "$SEED" --count 1400'),
   scriptStep('search', 'node scripts/sim/search.ts --seed "$SEED" --games 1000')

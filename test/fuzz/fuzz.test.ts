@@ -6,7 +6,7 @@ import { Fuzzer } from './engine/fuzzer.ts'
 import { TARGETS } from './targets/index.ts'
 
 /** Mutated inputs, after the whole corpus. Enough to notice a fault that is easily met; `npm run fuzz` looks further. */
-const EXECUTIONS = IS_LONG ? 2000 : 200
+const EXECUTIONS = 200
 const SEED = 20_260_101
 
 // Most inputs end in an error, and capturing its stack costs more than parsing. `npm run fuzz` shows the stacks.

@@ -46,7 +46,7 @@ const ADAPTER = `adapters adapted- old-adapters writing-reads differential oracl
   advice new-programs long-budget failed-deploy step:differential step:drawn-servers step:histories-web`
 const ADAPTED = `${ADAPTER} ${CHECK}`
 const REPLICATED = `engine/ storage/ sim/ chaos crashes histories attempts never-back-in-time cut-off soak ${UPGRADES}
-  step:histories step:chaos step:whole-nodes step:properties`
+  step:histories step:chaos step:whole-nodes step:properties step:stores`
 const PARSED = 'fuzz/ step:fuzz port-fuzzer'
 const CLIENTS = `client old-client events reads receipt outcomes signed- cut-off overload slowest-link files market web-
   step:verdicts step:histories-node-state step:histories-twins`
@@ -56,7 +56,8 @@ const DIAGNOSED = `operator/ health accidents peers twin-keys office-proxy netns
   netns/resilience netns/cloud netns/readme netns/tutorial disk- file-system growing-state sim/scenes/lost-journal quiet-network
   state-damage portable program-faults programs old-libraries procedures state-disk-full integrations-guide step:topologies
   change-nodejs`
-const BACKED_UP = `operator/ service/ procedures damaged-data aged cli/root containers/ ${UPGRADES} step:histories`
+const BACKED_UP = `operator/ service/ procedures damaged-data aged cli/root containers/ ${UPGRADES} step:histories
+  step:stores`
 const EXECUTED = `contract sandbox native host prototype hotpocket- sdk/ libraries/ examples templates fork-bomb reads
   accidents stopped-execution clean-stop service/life stock-kernel containers/ ${ADAPTED}`
 const GOVERNED = `governance/ closed-network dry-run cli/new- adapted-life procedures web-deployment netns/tutorial
@@ -108,19 +109,12 @@ export const AREAS: Area[] = [
     PARSED
   ),
   area('src/contract/hotpocket/', 'contract hotpocket-', PARSED),
-  area(
-    'src/contract/',
-    EXECUTED,
-    PARSED,
-    'step:chaos step:histories step:whole-nodes',
-    'old-libraries',
-    UPGRADES
-  ),
+  area('src/contract/', EXECUTED, PARSED, 'step:chaos step:histories step:whole-nodes', 'old-libraries', UPGRADES),
   // The adapter is built on the library for Node.js.
   area(
     'src/sdk/',
     'sdk/ libraries/ guides/ users/ client templates resident program-faults erasure query dry-run old-librar',
-    'netns/multisig alone/wallet cli/audit',
+    'netns/multisig alone/wallet cli/audit step:party-line',
     ADAPTED,
     INSTALLS,
     'step:verdicts step:histories',

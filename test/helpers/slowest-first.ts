@@ -7,7 +7,7 @@ const PROJECTS = ['long', 'alone', 'process', 'sources', 'libraries', 'isolated'
 const SLOW = [
   /long\/\w+\/(old-library-tests|containers|all-releases|absence|rolling-update|procedures|change-nodejs|whole-restore)/,
   /long\/\w+\/(accidents|histories|life|gallery|month-end|nat|slowest-link|sqlite-builds|stays-closed|templates|webhooks)\.test/,
-  /long\/\w+\/(root|check-settings|restic|offsite-backups|backup-retention|bundlers|web-firms|deployment|backups)\.test/,
+  /long\/\w+\/(root|check-settings|restic|offsite-backups|bundlers|web-firms|deployment|backups)\.test/,
   /process\/(releases|rolling-update|histories)\.test/,
   /test\/(sim|fuzz|smoke|libraries)\//,
   /integration\/engine\/(ledger\/crash|state\/crash\/kill)\.test/,

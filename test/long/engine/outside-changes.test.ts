@@ -5,7 +5,6 @@ import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { BY_HAND, expectReported, startArchive, tamper, waitUntilIdle } from '../../helpers/archive.ts'
 import type { NodeProcess } from '../../helpers/node-process.ts'
-import '../../integration/storage/state/outside-changes.test.ts'
 
 const conditionsOf = async (node: NodeProcess) => (await node.waitFor('its status', () => true)).conditions ?? []
 

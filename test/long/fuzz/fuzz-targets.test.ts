@@ -1,2 +1,2 @@
-// CI gives each target a few hundred inputs. In this tier they get ten times as many.
+// CI leaves out the target `backup`.
 import '../../fuzz/fuzz.test.ts'

@@ -1,2 +1,0 @@
-// CI draws only one sequence for each kind of place.
-import '../../integration/operator/backup/retention.test.ts'

@@ -1,2 +1,0 @@
-// CI runs only a few seeds.
-import '../../integration/sdk/collect.test.ts'
