@@ -20,6 +20,7 @@ import {
 import { homedir, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { compareBuilt } from './compare-built.ts'
 
 const SOURCES = fileURLToPath(new URL('../src/contract/native', import.meta.url))
 const REQUIREMENTS = join(SOURCES, 'compiler.txt')
@@ -102,20 +103,6 @@ function compile(zig, program, architecture) {
   }
 }
 
-/** Prints a line for each file, and returns whether the folder holds exactly the built programs. */
-function check(folder, built) {
-  const present = existsSync(folder) ? readdirSync(folder) : []
-  const judge = (name) => {
-    if (!built.has(name)) return 'NO SOURCE'
-    if (!present.includes(name)) return 'MISSING'
-    return built.get(name).equals(readFileSync(join(folder, name))) ? 'equal' : 'DIFFERS'
-  }
-  const verdicts = [...new Set([...built.keys(), ...present])].map((name) => [name, judge(name)])
-  for (const [name, verdict] of verdicts)
-    console.log(`${verdict.padEnd(10)}${name.padEnd(22)}${verdict === 'equal' ? sha256(built.get(name)) : ''}`.trim())
-  return verdicts.every(([, verdict]) => verdict === 'equal')
-}
-
 function compileAdapterModule(zig) {
   const entries = OF_ADAPTER.flatMap((program) =>
     Object.keys(ARCHITECTURES).map(
@@ -150,7 +137,9 @@ if (given === undefined) {
     process.exitCode = 1
   }
 }
-if (!check(folder, built)) {
+const { lines, isEqual } = compareBuilt(folder, built)
+console.log(lines.join('\n'))
+if (!isEqual) {
   console.error(
     `${folder} is not what src/contract/native compiles to. After a change of the sources: npm run generate:native`
   )

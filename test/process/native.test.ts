@@ -1,26 +1,16 @@
 import { spawnSync } from 'node:child_process'
-import {
-  chmodSync,
-  closeSync,
-  cpSync,
-  existsSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync
-} from 'node:fs'
-import { constants, homedir } from 'node:os'
+import { chmodSync, closeSync, cpSync, openSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { constants } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { compareBuilt } from '../../scripts/compare-built.ts'
 import { PREBUILT as HELPERS } from '../../src/adapters/stdio/prebuilt.ts'
 import { decodeReport, encodeSetup } from '../../src/contract/launcher/protocol.ts'
 import { makeTempDir } from '../helpers/cluster.ts'
 import { needs } from '../helpers/needs.ts'
+import { writeTree } from '../helpers/trees.ts'
 
 const PREBUILT = 'src/contract/native/prebuilt'
-const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'hp-p2p')
-const HAS_COMPILER = existsSync(CACHE) && readdirSync(CACHE).some((name) => name.startsWith('compiler-'))
 const HAS_QEMU = spawnSync('qemu-aarch64', ['--version']).status === 0
 
 async function writeHelper(name: string): Promise<string> {
@@ -45,30 +35,13 @@ describe('the prebuilt programs', () => {
     expect(read('dist/native/prebuilt')).toEqual(read(PREBUILT))
   })
 
-  it('fail the check if one is altered, missing or foreign', needs('npm run check:native', HAS_COMPILER), async () => {
-    const folder = await makeTempDir()
-    cpSync(PREBUILT, folder, { recursive: true })
-    const altered = readFileSync(join(folder, 'launcher-linux-x64'))
-    altered.writeUInt8(altered.readUInt8(5000) ^ 1, 5000)
-    writeFileSync(join(folder, 'launcher-linux-x64'), altered)
-    rmSync(join(folder, 'tracer-linux-arm64'))
-    writeFileSync(join(folder, 'other'), '')
-    const { status, stdout } = spawnSync(process.execPath, ['scripts/native.mjs', 'check', folder], {
-      encoding: 'utf8'
+  it('fail the check if one is altered, missing or foreign', async () => {
+    const built = new Map(['altered', 'missing', 'sound'].map((name) => [name, Buffer.from(name)]))
+    const folder = writeTree(await makeTempDir(), { altered: 'Altered', sound: 'sound', foreign: '' })
+    expect(compareBuilt(folder, built)).toEqual({
+      lines: ['DIFFERS   altered', 'MISSING   missing', expect.stringMatching(/^equal +sound/), 'NO SOURCE foreign'],
+      isEqual: false
     })
-    expect(
-      stdout
-        .replace(/ +[0-9a-f]{64}/g, '')
-        .trim()
-        .split('\n')
-    ).toEqual([
-      'DIFFERS   launcher-linux-x64',
-      'equal     launcher-linux-arm64',
-      'equal     tracer-linux-x64',
-      'MISSING   tracer-linux-arm64',
-      'NO SOURCE other'
-    ])
-    expect(status).toBe(1)
   })
 })
 
