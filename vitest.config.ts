@@ -118,6 +118,7 @@ export default defineConfig({
           setupFiles: [...units.setupFiles, 'test/helpers/restore-globals.ts']
         }
       }
-    ]
+      // Each project costs a server of Vite, and the release check starts vitest for each long file.
+    ].filter(({ test }) => test.include.length > 0 || files.length === 0)
   }
 })
