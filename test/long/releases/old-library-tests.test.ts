@@ -64,12 +64,20 @@ function readDemands(commit: string): { file: string; demand: string }[] {
 /** It compares with the release before that one, from the git history. */
 const CHANGED_FILES = ['test/libraries/editions.test.ts']
 
+/** At this commit, these files differed from the release's only by their syntax and by further demands. */
+const EXTENDED = {
+  commit: 'a883078c73c0853995c15e99ba17c547f14a340f',
+  files: /\/(behaviour|collect|database|escapes|sqlite-(differential|erasure|requests)|values)\.test/
+}
+
 /** A file that is unchanged in today's tests runs only there. */
 function chooseFiles(): string[] {
-  const repeated = new Set(readDemands('HEAD').map(({ demand }) => demand))
-  return readDemands(commit).flatMap(({ file, demand }) =>
-    !CHANGED_FILES.includes(file) && !repeated.has(demand) ? [file] : []
-  )
+  const today = readDemands('HEAD')
+  const extended = hasCommit(EXTENDED.commit) ? readDemands(EXTENDED.commit) : []
+  const equals = [...readDemands(commit), ...extended.filter(({ file }) => EXTENDED.files.test(file))]
+  const isRepeated = (file: string) =>
+    equals.some((each) => each.file === file && today.some(({ demand }) => demand === each.demand))
+  return readDemands(commit).flatMap(({ file }) => (CHANGED_FILES.includes(file) || isRepeated(file) ? [] : [file]))
 }
 
 /** The release's tests start the system's Python, which may be too old for today's library. */
