@@ -13,7 +13,6 @@ import { callCli } from './call-cli.ts'
 import { Cluster, makeTempDir } from './cluster.ts'
 import { MAIN } from './node-process.ts'
 import { PATIENCE_MS, waitUntil } from './wait.ts'
-import { warningsOf } from './warnings.ts'
 import { startReceiver } from './webhook-receiver.ts'
 
 export const CONTRACT = `import { readFileSync } from 'node:fs'
@@ -101,12 +100,8 @@ export async function addWebhook({ type, node, receiver }: Site): Promise<void> 
   expect(await type('integration', 'add', node.dir, 'erp', ...options)).toMatchObject({ isOk: true })
 }
 
-/** Release 0.8 has no conditions, so any warning that mentions a duty counts for it. */
-function isNamed({ conditions, sync }: NodeStatus, duty: Duty): boolean {
-  const warnings = warningsOf({ conditions: conditions?.filter(({ severity }) => severity !== 'note') })
-  if (conditions !== undefined) return conditions.some(({ breaks }) => breaks.includes(duty))
-  return (duty === 'requests' && sync !== 'synced') || new RegExp(`\\b${duty}?\\b`).test(warnings.join())
-}
+const isNamed = ({ conditions }: NodeStatus, duty: Duty): boolean =>
+  conditions.some(({ breaks }) => breaks.includes(duty))
 
 async function call({ url }: Site, route: string, body: string) {
   const response = await fetch(`${url}/v1/${route}?raw=false`, { method: 'POST', body }).catch(() => null)

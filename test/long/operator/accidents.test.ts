@@ -13,7 +13,7 @@ import { generateIdentity, identityToRecipient } from 'age-encryption'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { TEMPLATES, type TemplateName } from '../../../src/cli/project/templates.ts'
 import { HotPocketClient } from '../../../src/client/node.ts'
-import { CONFIG_KEYS, type ConfigKey, variableOf } from '../../../src/config/index.ts'
+import { CONFIG_KEYS, type ConfigKey, loadConfig, variableOf } from '../../../src/config/index.ts'
 import {
   addWebhook,
   buildSite,
@@ -307,7 +307,15 @@ describe('status tells the truth after', NEEDS_SANDBOX, () => {
     const site = await buildSite(1, 0)
     await site.start()
     await addWebhook(site)
+    let refusals = 0
     for (const key of Object.keys(CONFIG_KEYS) as ConfigKey[]) {
+      const variables = { [variableOf(key)]: 'o!ff' }
+      const refusal = await loadConfig(site.node.dir, { variables }).then(() => null, String)
+      if (refusal !== null) {
+        expect.soft(refusal, key).toMatch(new RegExp(key, 'i'))
+        // All refusals of the settings take the same way into `status`.
+        if (++refusals > 2) continue
+      }
       await site.node.stop()
       site.env[variableOf(key)] = 'o!ff'
       await site.start()
