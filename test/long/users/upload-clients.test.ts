@@ -1,13 +1,14 @@
 /** Ordinary HTTP clients upload with their defaults, at an observer that prunes, directly and through the manual's nginx. */
 import { execFile, spawn } from 'node:child_process'
 import { randomBytes, randomUUID } from 'node:crypto'
-import { createReadStream, readFileSync, writeFileSync } from 'node:fs'
+import { createReadStream, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { PACKAGE_DIR } from '../../../src/base/util/package.ts'
 import { hasTool } from '../../../src/cli/project/tools.ts'
 import { adminRequest } from '../../../src/operator/admin-api/index.ts'
+import { cached } from '../../helpers/cached-folder.ts'
 import { callCli, callJson } from '../../helpers/call-cli.ts'
 import { onCleanup } from '../../helpers/cleanup.ts'
 import { Cluster, makeTempDir } from '../../helpers/cluster.ts'
@@ -77,7 +78,9 @@ describe('an upload', OPTIONS, () => {
   let [cwd, token, urls] = ['', '', ['']]
   const run = async (command: string): Promise<string> => {
     const PATH = `${cwd}/venv/bin:${PACKAGE_DIR}/node_modules/.bin:${process.env.PATH}`
-    const env = { ...process.env, PATH, TOKEN: token, LC_ALL: 'C.UTF-8' }
+    // These runs of Java are too short to gain from its optimizing compiler.
+    const JDK_JAVA_OPTIONS = '-XX:TieredStopAtLevel=1 -XX:+UseSerialGC'
+    const env = { ...process.env, PATH, JDK_JAVA_OPTIONS, TOKEN: token, LC_ALL: 'C.UTF-8' }
     return (await promisify(execFile)('bash', ['-ec', command], { cwd, env })).stdout
   }
 
@@ -85,7 +88,11 @@ describe('an upload', OPTIONS, () => {
     cwd = await makeTempDir()
     for (const [name, text] of Object.entries({ ...PROGRAMS, file: randomBytes(SIZE) }))
       writeFileSync(join(cwd, name), text)
-    await run(`python3 -m venv venv; venv/bin/pip install --quiet ${PACKAGES}`)
+    const install = `python3 -m venv venv; venv/bin/pip install --quiet ${PACKAGES}`
+    symlinkSync(
+      join(await cached('upload-clients', install, await run('python3 --version')), 'venv'),
+      join(cwd, 'venv')
+    )
     const contract = join(cwd, 'project')
     await callCli(['init', contract, '--template', 'node'])
     writeFileSync(join(contract, 'bin/contract.mjs'), CONTRACT)
