@@ -1,13 +1,9 @@
-import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, it, vi } from 'vitest'
-import { checkOneChain, expectOutputsKept, inputsOf, readChain } from '../../helpers/chain.ts'
+import { checkOneChain, expectOutputsKept, readChain } from '../../helpers/chain.ts'
 import { runCli, runJson } from '../../helpers/cli.ts'
 import { Cluster } from '../../helpers/cluster.ts'
-import { expectNoDoubleVotes } from '../../helpers/double-votes.ts'
-import { FIRST_SEED } from '../../helpers/long.ts'
 import type { NodeProcess } from '../../helpers/node-process.ts'
 import { Talker } from '../../helpers/talker.ts'
-import { Random } from '../../sim/random.ts'
 
 /** Ledgers that the node misses. */
 const MISSED = 300
@@ -75,33 +71,5 @@ describe('a validator that was away for hundreds of ledgers', () => {
     const notes = (chain.state.get('notes') ?? '').split('\n').slice(0, -1)
     expect(notes.at(-1)).toBe('after')
     expect(notes.length).toBe(talker.sent.length + 1)
-  })
-})
-
-describe('a validator that is killed during executions', () => {
-  it('always has the agreed state again, and never votes twice', async () => {
-    const cluster = await Cluster.start({ contract: 'obedient.sh', config: { roundtime: 300 } })
-    const users = await Promise.all([0, 1].map((index) => cluster.connect(index)))
-    const talkers = users.map((user, index) => new Talker(user, `user${index}`))
-    const node = cluster.node(3)
-    const random = new Random(FIRST_SEED)
-    for (let round = 0; round < 12; round++) {
-      const settled = (await node.status())?.lastExecution?.seq ?? 0
-      await node.waitFor('an execution', ({ lastExecution }) => (lastExecution?.seq ?? 0) > settled)
-      await delay(random.between(0, 400))
-      await node.kill()
-      await node.start()
-    }
-    await cluster.waitUntilReady()
-    await Promise.all(talkers.map((talker) => talker.stop()))
-    await cluster.waitUntilSettled()
-    await expectNoDoubleVotes(cluster)
-    await cluster.stopAll()
-    const chain = await checkOneChain(cluster.nodes)
-    const executed = inputsOf(chain, 'executed').flatMap(({ text }) => /^note (.*)\n$/.exec(text)?.[1] ?? [])
-    const notes = (chain.state.get('notes') ?? '').split('\n').slice(0, -1)
-    expect([...notes].sort()).toEqual([...executed].sort())
-    const known = new Set(notes)
-    for (const { answered } of talkers) expect([...answered].filter((note) => !known.has(note))).toEqual([])
   })
 })

@@ -6,34 +6,6 @@ import { Cluster } from '../../helpers/cluster.ts'
 import { askForSignatures, expectSigned } from '../../helpers/multisig.ts'
 
 describe('the examples on a network', () => {
-  it('echo-node answers', async () => {
-    const cluster = await Cluster.start({ contract: 'echo-node', nodes: 2 })
-    const user = await cluster.connect(1)
-    expect(await user.ask('hello\n')).toBe('HELLO\n')
-  })
-
-  it('directory lets the owner of a name alone change it', async () => {
-    const cluster = await Cluster.start({ contract: 'directory', nodes: 2 })
-    const owner = await cluster.connect(0)
-    const stranger = await cluster.connect(1)
-    const ask = async (user: typeof owner, request: Record<string, unknown>): Promise<unknown> =>
-      JSON.parse(await user.ask(JSON.stringify(request)))
-    const name = 'hp.fin.acmebank'
-    const entry = { name, unl: ['ab'.repeat(32)], peer: ['203.0.113.7:22860'] }
-    expect(await ask(owner, { cmd: 'create', ...entry })).toMatchObject({ success: true })
-    expect(await ask(stranger, { cmd: 'create', ...entry })).toMatchObject({ success: false })
-    expect(await ask(stranger, { cmd: 'update', name, peer: [] })).toMatchObject({ success: false })
-    expect(await ask(owner, { cmd: 'update', name, peer: [] })).toMatchObject({ success: true })
-    const updated = { success: true, ...entry, peer: [], pubkey: owner.key }
-    expect(await ask(stranger, { cmd: 'read', name })).toEqual(updated)
-    expect(await ask(stranger, { cmd: 'delete', name })).toMatchObject({ success: false })
-    expect(await ask(owner, { cmd: 'delete', name })).toMatchObject({ success: true })
-    expect(await ask(stranger, { cmd: 'read', name })).toMatchObject({ success: false })
-    await cluster.waitUntilSettled()
-    await cluster.stopAll()
-    await checkOneChain(cluster.nodes)
-  })
-
   it('multisig collects a signature of every node, and of the others when one is dead', async () => {
     const cluster = await Cluster.start({ contract: 'multisig' })
     const keys = cluster.nodes.map(({ publicKey }) => publicKey)

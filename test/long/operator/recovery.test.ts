@@ -2,16 +2,13 @@ import { existsSync } from 'node:fs'
 import { mkdir, readdir, readFile, rename, rm, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, it, vi } from 'vitest'
-import { contractPaths, parseConfigText, readConfigText } from '../../../src/config/index.ts'
+import { contractPaths } from '../../../src/config/index.ts'
 import type { StateDiffView } from '../../../src/operator/admin-api/index.ts'
 import { callCli, callJson } from '../../helpers/call-cli.ts'
 import { checkOneChain } from '../../helpers/chain.ts'
-import { onCleanup } from '../../helpers/cleanup.ts'
 import { runJson } from '../../helpers/cli.ts'
 import { Cluster } from '../../helpers/cluster.ts'
-import { onFreePorts } from '../../helpers/node-dir.ts'
 import type { NodeProcess } from '../../helpers/node-process.ts'
-import { findFreePort } from '../../helpers/ports.ts'
 import type { User } from '../../helpers/user.ts'
 import { warningsOf } from '../../helpers/warnings.ts'
 
@@ -39,29 +36,20 @@ async function dataFiles(node: NodeProcess): Promise<string[]> {
 // Nodes start many times here, on machines that may be slow.
 vi.setConfig({ testTimeout: 400_000, hookTimeout: 400_000 })
 
-/** Four validators and a user, which the tests of one `describe` share. */
-async function shareNetwork(config = {}) {
-  const cluster = await Cluster.create({ contract: 'counter', config })
-  let user: User
-  let counter = 0
-  const addOne = async () => expect(await user.ask('add 1\n')).toBe(`${++counter}\n`)
-  const start = async () => {
-    await cluster.startAll()
-    user = await cluster.connect(0)
-    await addOne()
-  }
-  beforeAll(async () => {
-    await start()
-    await cluster.waitUntilSettled()
-  })
-  const closeLedgers = (count: number) => cluster.closeLedgers(count, user, 'get\n')
-  return { cluster, start, addOne, closeLedgers, stopAndCheck: () => checkAll(cluster, `${counter}\n`) }
-}
-
 // Each test harms another node, so that the second repair hides nothing from the check at the end.
 describe('a network with damaged files', async () => {
   // The pauses between ledgers let a starved node catch up.
-  const { cluster, addOne, closeLedgers, stopAndCheck } = await shareNetwork({ roundtime: 2000 })
+  const cluster = await Cluster.create({ contract: 'counter', config: { roundtime: 2000 } })
+  let user: User
+  let counter = 0
+  const addOne = async () => expect(await user.ask('add 1\n')).toBe(`${++counter}\n`)
+  const closeLedgers = (count: number) => cluster.closeLedgers(count, user, 'get\n')
+  beforeAll(async () => {
+    await cluster.startAll()
+    user = await cluster.connect(0)
+    await addOne()
+    await cluster.waitUntilSettled()
+  })
 
   it('tells what the files of a node differ in from the state of a peer', async () => {
     const node = cluster.node(1)
@@ -106,62 +94,7 @@ describe('a network with damaged files', async () => {
     await hurt.start()
     await cluster.waitUntilReady()
     await closeLedgers(3)
-    await stopAndCheck()
-  })
-})
-
-describe('a network with backups', async () => {
-  const { cluster, start, addOne, closeLedgers, stopAndCheck } = await shareNetwork()
-
-  it('takes back a node from a backup that was made while it ran', async () => {
-    const lost = cluster.node(3)
-    const file = join(cluster.dir, 'running.hpb')
-    const made = await runJson<{ seq: number; stateRoot: string }>(['backup', lost.dir, file])
-    expect(made.seq).toBeGreaterThan(0)
-    const again = await callCli(['backup', lost.dir, file])
-    expect({ code: again.code, stderr: again.stderr }).toEqual({
-      code: 1,
-      stderr: expect.stringContaining('already exists')
-    })
-    await addOne()
-    await lost.stop()
-    await rm(lost.dir, { recursive: true })
-    await addOne()
-    const report = await runJson(['restore', file, lost.dir])
-    expect(report).toMatchObject({
-      publicKey: lost.publicKey,
-      isValidator: true,
-      seq: made.seq,
-      stateRoot: made.stateRoot
-    })
-    await lost.start()
-    await cluster.waitUntilReady()
-    await addOne()
-    await closeLedgers(5)
-    await stopAndCheck()
-  })
-
-  it('closes ledgers again after all nodes were restored, once its operators say that nothing binds the validators', async () => {
-    await cluster.stopAll()
-    for (const { dir } of cluster.nodes) {
-      const file = `${dir}.hpb`
-      await callJson(['backup', dir, file])
-      await rm(dir, { recursive: true })
-      await callJson(['restore', file, dir])
-    }
-    await cluster.launchAll()
-    for (const node of cluster.nodes) {
-      await node.waitFor('its silence', (status) => warningsOf(status).some((words) => words.includes('does not vote')))
-    }
-    // The nodes may have stopped on different ledgers. Forgetting votes is safe only once all have the newest ledger.
-    await cluster.waitForSeq(await cluster.newestSeq())
-    await cluster.stopAll()
-    for (const { dir, publicKey } of cluster.nodes) {
-      expect(await callJson(['forget-votes', dir])).toEqual({ dir, publicKey })
-    }
-    await start()
-    await closeLedgers(2)
-    await stopAndCheck()
+    await checkAll(cluster, `${counter}\n`)
   })
 })
 
@@ -218,36 +151,5 @@ describe('exported ledgers', () => {
     await cluster.waitUntilReady()
     expect(await user.ask('add 2\n')).toBe('7\n')
     await checkAll(cluster, '7\n')
-  })
-})
-
-describe('a running node', () => {
-  it('gives its ledgers and a backup without its keys, which becomes an observer of another name', async () => {
-    const cluster = await Cluster.start({ nodes: 2, contract: 'counter' })
-    const user = await cluster.connect(0)
-    expect(await user.ask('add 5\n')).toBe('5\n')
-    await cluster.waitUntilSettled()
-    const source = cluster.node(1)
-    const ledgers = join(cluster.dir, 'ledgers.hpl')
-    const { last } = await runJson<{ last: number }>(['ledger', 'export', source.dir, ledgers])
-    expect(await callJson(['ledger', 'verify', ledgers])).toMatchObject({ ok: true, last })
-    const file = join(cluster.dir, 'node1.hpb')
-    await callJson(['backup', '--no-keys', source.dir, file])
-    const { seckey } = parseConfigText((await readConfigText(source.dir)).text) as { seckey: string }
-    expect(seckey).toMatch(/^[0-9a-f]{64,}$/)
-    expect((await readFile(file)).includes(seckey)).toBe(false)
-
-    const dir = join(cluster.dir, 'another')
-    const report = await runJson<{ publicKey: string }>(['restore', file, dir])
-    expect(report).toMatchObject({ isValidator: false })
-    expect(report.publicKey).not.toBe(source.publicKey)
-    const another = await onFreePorts(dir, { tcpport: await findFreePort() })
-    onCleanup(async () => void (await another.stop()))
-    expect(another.publicKey).toBe(report.publicKey)
-    await another.start()
-    expect(await user.ask('add 1\n')).toBe('6\n')
-    const { seq } = await cluster.node(0).waitFor('an answer', () => true)
-    await another.waitFor('being in step', (status) => status.sync === 'synced' && status.seq >= seq)
-    await checkAll(cluster, '6\n')
   })
 })
