@@ -285,49 +285,50 @@ describe.each(since(4).filter(isInDepth))('the adapted program that release 0.%s
   })
 })
 
-describe('a web server whose node was killed just after its last answer', needsLanguage('python'), () => {
-  const NOTES = { '4': 'one:c1496cbf,two:6bff7857,three:4536a311', '6': 'one:98622de8,two:95a98e74,three:17bedb1f' }
+// Only old releases have left such a node.
+if (IS_LONG)
+  describe('a web server whose node was killed just after its last answer', needsLanguage('python'), () => {
+    const NOTES = { '4': 'one:c1496cbf,two:6bff7857,three:4536a311', '6': 'one:98622de8,two:95a98e74,three:17bedb1f' }
 
-  /** The last note is in no saved state. Only the old adapter, with the random bytes of its time, can write it again. */
-  async function renew(name: keyof typeof NOTES, prepare?: (base: string, node: string) => Promise<void>) {
-    const base = await makeTempDir()
-    await unpackRelease(name, base, 'killed')
-    const dir = join(base, 'adapted-network')
-    await prepare?.(base, join(dir, 'node1'))
-    const network = await carryOver(dir, join(base, 'server'))
-    const ask = async (path: string, init?: RequestInit) =>
-      (await fetch(`${network.userUrls[0]?.replace(/^ws/, 'http')}${path}`, init)).text()
-    const post = (path: string) => ask(path, { method: 'POST', body: '{"text": "new"}' })
-    return { notes: await ask('/notes'), post, stop: network.stop }
-  }
+    /** The last note is in no saved state. Only the old adapter, with the random bytes of its time, can write it again. */
+    async function renew(name: keyof typeof NOTES, prepare?: (base: string, node: string) => Promise<void>) {
+      const base = await makeTempDir()
+      await unpackRelease(name, base, 'killed')
+      const dir = join(base, 'adapted-network')
+      await prepare?.(base, join(dir, 'node1'))
+      const network = await carryOver(dir, join(base, 'server'))
+      const ask = async (path: string, init?: RequestInit) =>
+        (await fetch(`${network.userUrls[0]?.replace(/^ws/, 'http')}${path}`, init)).text()
+      const post = (path: string) => ask(path, { method: 'POST', body: '{"text": "new"}' })
+      return { notes: await ask('/notes'), post, stop: network.stop }
+    }
 
-  const needs = skipFor(findTracingLack())
-  for (const name of IS_LONG ? (['4', '6'] as const) : (['4'] as const))
-    it(`has all that it answered under release 0.${name}`, needs, async () => {
-      const { notes, post, stop } = await renew(name)
-      expect(notes).toBe(NOTES[name])
-      expect(await post('/notes')).toBe('note 4')
+    const needs = skipFor(findTracingLack())
+    for (const name of ['4', '6'] as const)
+      it(`has all that it answered under release 0.${name}`, needs, async () => {
+        const { notes, post, stop } = await renew(name)
+        expect(notes).toBe(NOTES[name])
+        expect(await post('/notes')).toBe('note 4')
+        await stop()
+      })
+
+    it('has that in a backup too', needs, async () => {
+      const { notes, stop } = await renew('4', async (base, node) => {
+        await callJson(['backup', node, join(base, 'killed.hpb')])
+        await restoreLoneNode(join(base, 'killed.hpb'), node)
+      })
+      expect(notes).toBe(NOTES['4'])
       await stop()
     })
 
-  if (!IS_LONG) return
-  it('has that in a backup too', needs, async () => {
-    const { notes, stop } = await renew('4', async (base, node) => {
-      await callJson(['backup', node, join(base, 'killed.hpb')])
-      await restoreLoneNode(join(base, 'killed.hpb'), node)
+    it('has all that is in a backup which release 0.6 took under load', needs, async () => {
+      const { notes, post, stop } = await renew('6', (base, node) => restoreLoneNode(join(base, 'busy.hpb'), node))
+      // It was taken before the second note.
+      expect(notes).toBe('one:98622de8')
+      expect(await post('/draws')).toBe('draw 23')
+      await stop()
     })
-    expect(notes).toBe(NOTES['4'])
-    await stop()
   })
-
-  it('has all that is in a backup which release 0.6 took under load', needs, async () => {
-    const { notes, post, stop } = await renew('6', (base, node) => restoreLoneNode(join(base, 'busy.hpb'), node))
-    // It was taken before the second note.
-    expect(notes).toBe('one:98622de8')
-    expect(await post('/draws')).toBe('draw 23')
-    await stop()
-  })
-})
 
 describe.each(since(11).filter(isInDepth))('the command-line tool that release 0.%s has stored', (name) => {
   it("has its items and options, its files' times, and the file that was set aside", async () => {
