@@ -10,7 +10,6 @@ import { TEMPLATES, type TemplateName } from '../../../src/cli/project/templates
 import { HAS_BROWSER, openPage } from '../../helpers/browser.ts'
 import { onCleanup } from '../../helpers/cleanup.ts'
 import { makeTempDir } from '../../helpers/cluster.ts'
-import { IS_LONG } from '../../helpers/long.ts'
 import { findFreeRow } from '../../helpers/ports.ts'
 import { executeOnce, needsLanguage } from '../../helpers/projects.ts'
 import { readSample } from '../../helpers/samples.ts'
@@ -43,13 +42,7 @@ async function installPackage(): Promise<void> {
   await writeFile(join(root, 'copy/package.json'), JSON.stringify(manifest))
   await shell('tar -xf "$(npm pack --silent ./copy)"')
   await symlink(join(PACKAGE_DIR, 'node_modules'), join(root, 'package/node_modules'))
-  // Outside the long run, the templates' tests get two nodes and `check` gets one round, which saves time.
-  const command = [
-    '#!/bin/sh',
-    IS_LONG ? '' : '[ "$*" != "dev --once" ] || set -- "$@" --nodes 2',
-    IS_LONG ? '' : '[ "$1" != check ] || set -- "$@" --rounds 1',
-    `exec node ${shellWord(join(root, 'package', manifest.bin['hp-p2p']))} "$@"`
-  ]
+  const command = ['#!/bin/sh', `exec node ${shellWord(join(root, 'package', manifest.bin['hp-p2p']))} "$@"`]
   await writeFile(join(root, 'path/hp-p2p'), command.join('\n'), { mode: 0o755 })
 }
 await installPackage()
