@@ -17,7 +17,6 @@ jobs:
       fail-fast: false
       matrix:
         # The searches, and the folders of the long tier.
-        # Compose and Kubernetes are left out: they need cgroup v1, and the runners have only v2.
         step:
           [
             histories-node-state,
@@ -43,7 +42,7 @@ jobs:
             long/alone,
             long/cli,
             long/client,
-            long/containers/container-founding,
+            long/containers,
             long/contract,
             long/engine,
             long/fuzz,

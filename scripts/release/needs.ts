@@ -26,7 +26,6 @@ export const MALLOC_DEBUG: Need = {
   what: 'glibc 2.34 or later',
   probe: 'LD_PRELOAD=libc_malloc_debug.so.0 grep -q malloc_debug /proc/self/maps'
 }
-const CGROUP_V1: Need = { what: 'cgroup v1', probe: '[ -e /sys/fs/cgroup/memory ]' }
 const X64: Need = { what: 'x86-64', probe: '[ "$(uname -m)" = x86_64 ]' }
 export const PYTHON = program('python3')
 export const MICROMAMBA = program('micromamba')
@@ -37,7 +36,6 @@ const DEBIAN_PACKAGES = readFileSync(new URL('../../.ci/packages', import.meta.u
 
 /** Some files of the long tier need these. Such a file skips a test without them, and thereby fails. */
 export const LONG_NEEDS = [
-  CGROUP_V1,
   X64,
   SANDBOX,
   HISTORY,

@@ -373,12 +373,11 @@ describe('the list', () => {
     expect(list('core', '--explore').stdout).toContain('--seed "$SEED"')
   })
 
-  it('has a nightly job for each search, and each long file that a runner with cgroup v2 can run', () => {
+  it('has a nightly job for each search, and each long file', () => {
     const [, jobs = ''] = /step:\s*\[(.*?)\]/s.exec(read('.github/workflows/nightly.yml')) ?? []
     const run = (jobs.match(/[\w/-]+/g) ?? []).flatMap((job) => findSteps(job, STEPS))
     const wanted = STEPS.filter((each) => SEARCHES.includes(each) || each.name.startsWith('long/'))
-    const possible = wanted.map(({ name }) => name).filter((name) => !/containers\/(compose|kubernetes)/.test(name))
-    expect(run.map(({ name }) => name).sort()).toEqual(possible.sort())
+    expect(run.map(({ name }) => name).sort()).toEqual(wanted.map(({ name }) => name).sort())
   })
 
   it('is the one of docs/development/releasing.md', () => {

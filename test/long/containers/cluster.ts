@@ -7,7 +7,7 @@ import { ADDRESS, type Lab } from './lab.ts'
 const PODS = '10.244.0.0/24'
 const SERVICES = '10.96.0.0/24'
 const CONFIG = '--kubeconfig=.kube/config'
-const VOLUMES = 40
+const VOLUMES = 20
 
 const write = (lab: Lab, name: string, content: string | object) =>
   writeFile(join(lab.folder, name), typeof content === 'string' ? content : JSON.stringify(content))

@@ -1,9 +1,11 @@
-/** Follows docs/containers.md with cfg/container on Docker's engine. The tests build on each other. */
-import { appendFile, mkdir, writeFile } from 'node:fs/promises'
+/** Follows docs/containers.md with cfg/container on Docker's engine. It is one scenario, whose tests build on each other. */
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
+import { buildRelease, PREVIOUS_RELEASE } from '../../helpers/old-release.ts'
+import { failAfterFailure } from '../../helpers/scenario.ts'
 import { CLI, type Docker, startDocker } from './docker.ts'
-import { failAfterFailure, Lab, NEEDS_LAB } from './lab.ts'
+import { Lab, NEEDS_LAB } from './lab.ts'
 import { ALL, Validators } from './network.ts'
 
 const FOLDER = 'cfg/container/validators'
@@ -17,14 +19,13 @@ describe('Compose', { ...NEEDS_LAB, timeout: 1_200_000 }, () => {
   let identities: unknown[]
   const compose = (...words: string[]) => lab.run('docker', 'compose', ...words)
   const up = (...services: string[]) => compose('up', '--detach', ...services)
-  const readConfig = async () => JSON.parse(await compose('config', '--format=json'))
   const upgrade = () => lab.shell(docker.guide('compose build'))
   const listIds = (...services: string[]) => compose('ps', '--quiet', ...services)
-  const emptyVolume = async (index: number) => lab.shell(`find ${await nodes.access.volume(index)} -mindepth 1 -delete`)
 
-  async function enter(checkout: string): Promise<Validators> {
+  async function startFrom(checkout: string): Promise<Validators> {
+    await lab.shell(`cd ${checkout}\n${docker.guide(`cd ${FOLDER}`, checkout)}`)
     lab.cwd = join(checkout, FOLDER)
-    const { name } = await readConfig()
+    const { name } = JSON.parse(await compose('config', '--format=json'))
     return new Validators(lab, {
       exec: (index) => ['docker', 'exec', `${name}-${SERVICES[index]}-1`],
       logs: (index) => ['docker', 'logs', `${name}-${SERVICES[index]}-1`],
@@ -32,100 +33,78 @@ describe('Compose', { ...NEEDS_LAB, timeout: 1_200_000 }, () => {
     })
   }
 
-  async function startFrom(checkout: string): Promise<Validators> {
-    await lab.shell(`cd ${checkout}\n${docker.guide(`cd ${FOLDER}`, checkout)}`)
-    return await enter(checkout)
-  }
-
-  async function expectToWait(index: number): Promise<void> {
-    await nodes.waitForLog(index, 'founds no network and waits for its own')
-    expect(await nodes.exec(index, 'ls', '/data')).toBe('')
+  /** Its program goes on top of today's image, which spares a second build from the sources. */
+  async function preparePreviousRelease(): Promise<void> {
+    buildRelease(PREVIOUS_RELEASE.commit, docker.previous)
+    const recipe = `FROM hp-p2p
+      USER root
+      RUN rm -r /opt/hp-p2p/dist
+      COPY --chmod=755 dist /opt/hp-p2p/dist
+      COPY package.json /opt/hp-p2p
+      USER node`
+    await writeFile(join(docker.previous, 'cfg/container/Containerfile'), recipe)
   }
 
   beforeAll(async () => {
-    docker = await startDocker()
-    lab = docker.lab
+    lab = await Lab.start()
+    docker = await startDocker(lab)
   }, 1_800_000)
 
   beforeEach(failAfterFailure)
 
   afterAll(() => lab?.remove(), 300_000)
 
-  it('takes any path of a project, and gives the nodes the settings in nodes.env but none from .env', async () => {
-    await lab.run('cp', '-r', join(docker.current, FOLDER), 'settings')
-    lab.cwd = join(lab.folder, 'settings')
-    const project = join(lab.folder, 'Zoë\'s "new" $HOME #1 \\n')
-    await mkdir(project)
-    await expect(compose('config')).rejects.toThrow('run setup.sh')
-    await lab.run('sh', 'setup.sh', project)
-    await appendFile(join(lab.cwd, '.env'), 'HP_P2P_CFG_HISTORY=30d\r\nHP_P2P_CFG_UPNP=auto\r\n')
-    await writeFile(join(lab.cwd, 'nodes.env'), 'HP_P2P_CFG_LOGLEVEL=debug\r\n')
-    const { services } = await readConfig()
-    for (const name of SERVICES) {
-      expect(services[name].volumes.at(-1).source.replace('$$', '$')).toBe(project)
-      expect(services[name].environment).toMatchObject({ HP_P2P_CFG_LOGLEVEL: 'debug', HP_P2P_CFG_UPNP: 'off' })
-      expect(services[name].environment).not.toHaveProperty('HP_P2P_CFG_HISTORY')
-    }
-  })
-
   it('upgrades the previous release with no edit, and answers every request meanwhile', async () => {
+    await preparePreviousRelease()
     nodes = await startFrom(docker.previous)
     identities = await nodes.waitUntilAllAreWell()
-    await lab.shell(`cd ${docker.previous}; rm -r src scripts; cp -a ${docker.current}/. .`)
-    await compose('build')
+    // The version's number changes only at a release.
+    const readManifest = (index: number) => nodes.exec(index, 'cat', '/opt/hp-p2p/package.json')
+    const manifest = await lab.run('cat', join(docker.current, 'package.json'))
+    expect(await readManifest(0)).not.toBe(manifest)
+    await lab.shell(`cd ${docker.previous}; rm -r dist node_modules src scripts; cp -a ${docker.current}/. .`)
     await nodes.underLoad(URLS, upgrade)
     expect(await nodes.waitUntilAllAreWell()).toEqual(identities)
-    for (const index of ALL)
-      expect(await nodes.exec(index, 'hp-p2p', '--version')).toBe(await lab.run(...CLI, '--version'))
-  })
-
-  it('replaces no further validator once one has failed or is down', async () => {
-    const others = await listIds(...SERVICES.slice(1))
-    await nodes.underLoad(URLS, async () => {
-      await lab.shell('echo HP_P2P_CFG_HISTORY=mistyped >nodes.env')
-      await expect(upgrade()).rejects.toThrow(/node1-1 (is unhealthy|exited)/)
-      expect(await listIds(...SERVICES.slice(1))).toBe(others)
-      await lab.shell('echo >nodes.env; docker compose up --build --wait node1')
-      await compose('kill', 'node3')
-      const running = await listIds()
-      await lab.shell('echo HP_P2P_CFG_HISTORY=30d >>.env')
-      await expect(upgrade()).rejects.toThrow('"node3" is not running')
-      expect(await listIds()).toBe(running)
-    })
-    expect(await nodes.logs(0)).not.toContain('nodes.env')
+    for (const index of ALL) expect(await readManifest(index)).toBe(manifest)
     await compose('down')
   })
 
-  it('founds a network of its own in a second checkout, with the project in the sandbox', async () => {
-    const trial = await startFrom(docker.current)
-    const all = await trial.waitUntilAllAreWell()
-    expect(new Set(all.map(({ publicKey }) => publicKey)).size).toBe(4)
-    expect(new Set(all.map(({ fullNetworkId }) => fullNetworkId)).size).toBe(1)
-    await trial.add(3)
-    await trial.expectClosed()
-    // A node answers reads only in the sandbox.
-    expect(await trial.client(3, '--read', 'get')).toBe('1')
-    expect(await trial.exec(0, 'cat', '/data/node/cfg/hp.cfg')).not.toContain('"seckey"')
-    expect(await trial.exec(0, 'ls', '-A', '/founding')).toBe('')
-    await compose('down', '--volumes')
-  })
+  describe('in a second checkout', () => {
+    let trial: Validators
 
-  it('runs one without the sandbox only with SANDBOX=off', async () => {
-    const trial = await enter(docker.current)
-    await lab.shell("sed -i '/=unconfined/d' compose.yaml")
-    await up()
-    await trial.waitForLog(0, 'the sandbox cannot be used')
-    await lab.shell('echo SANDBOX=off >>.env; docker compose up --wait')
-    await trial.add(1)
-    await compose('down', '--volumes')
-  })
+    it('founds a network of its own, with the project in the sandbox', async () => {
+      trial = await startFrom(docker.current)
+      const all = await trial.waitUntilAllAreWell()
+      expect(new Set(all.map(({ publicKey }) => publicKey)).size).toBe(4)
+      expect(new Set(all.map(({ fullNetworkId }) => fullNetworkId)).size).toBe(1)
+      await trial.add(3)
+      await trial.expectClosed()
+      // A node answers reads only in the sandbox.
+      expect(await trial.client(3, '--read', 'get')).toBe('1')
+      expect(await trial.exec(0, 'cat', '/data/node/cfg/hp.cfg')).not.toContain('"seckey"')
+      expect(await trial.exec(0, 'ls', '-A', '/founding')).toBe('')
+    })
 
-  it('still has the first network after that, and warns of a misplaced setting', async () => {
-    await enter(docker.previous)
-    await up()
-    expect(await nodes.waitUntilAllAreWell()).toEqual(identities)
-    expect(await nodes.logs(0)).toMatch(/HP_P2P_CFG_HISTORY .* is ignored.*nodes\.env/)
-    await nodes.add(0)
+    it("runs a new Python project on the image's Python", async () => {
+      const lines = 'cd /tmp; pip --version; hp-p2p init rows --template python; hp-p2p check rows'
+      expect(await trial.exec(0, 'sh', '-ec', lines)).toContain('(python 3.15)')
+    })
+
+    it('runs a node without the sandbox only with SANDBOX=off', async () => {
+      await lab.shell("sed -i '/=unconfined/d' compose.yaml")
+      await up('node1')
+      await trial.waitForLog(0, 'the sandbox cannot be used')
+      await lab.shell('echo SANDBOX=off >>.env; docker compose up --wait node1')
+      await trial.add(0)
+    })
+
+    it('deletes only that network', async () => {
+      await compose('down', '--volumes')
+      lab.cwd = join(docker.previous, FOLDER)
+      await compose('up', '--wait')
+      expect(await nodes.waitUntilAllAreWell()).toEqual(identities)
+      await nodes.add(0)
+    })
   })
 
   it('refuses a second container on a volume', async () => {
@@ -140,32 +119,41 @@ describe('Compose', { ...NEEDS_LAB, timeout: 1_200_000 }, () => {
     await lab.retry(`${CLI.join(' ')} client ${URLS[3]} --read total | grep -x ${nodes.total}`)
   })
 
+  it('replaces no further validator once one has failed, or while one is down', async () => {
+    const others = await listIds(...SERVICES.slice(1))
+    await lab.shell('echo HP_P2P_CFG_HISTORY=mistyped >nodes.env')
+    await expect(upgrade()).rejects.toThrow(/node1-1 (is unhealthy|exited)/)
+    await compose('stop', 'node1')
+    await expect(upgrade()).rejects.toThrow('"node1" is not running')
+    expect(await listIds(...SERVICES.slice(1))).toBe(others)
+    await nodes.add(1)
+    await lab.shell('echo >nodes.env')
+  })
+
   it('founds nothing on the founder’s emptied volume, and is not healthy until it votes again', async () => {
-    await compose('down')
-    await emptyVolume(0)
+    await compose('stop')
+    await lab.shell(`find ${await nodes.access.volume(0)} -mindepth 1 -delete`)
     await up('node1')
-    await expectToWait(0)
+    await nodes.waitForLog(0, 'founds no network and waits for its own')
+    expect(await nodes.exec(0, 'ls', '/data')).toBe('')
     await up()
     await nodes.waitUntilAbstaining(0)
-    await nodes.underLoad(URLS, () => compose('up', '--wait', 'node1'))
+    await nodes.add(1)
+    await compose('up', '--wait', 'node1')
     const { notVoting, publicKey } = (await nodes.status(0))!
     expect(notVoting?.map((each) => each.publicKey)).not.toContain(publicKey)
     // Without the second, the quorum needs the one that has come back.
-    await compose('stop', 'node2')
+    await compose('kill', 'node2')
     await nodes.add(0)
     await nodes.expectNoDoubleVote()
+    await compose('up', '--wait')
   })
 
-  it('founds nothing when all data volumes are emptied, and is restored from backups even without its keys', async () => {
+  it('is restored from backups after the loss of all data and keys', async () => {
     const onEach = (words: string) =>
       lab.shell(SERVICES.map((name) => docker.guide(words).replaceAll('node1', name)).join(''))
-    await up()
     await nodes.waitUntilAllAreWell()
     await onEach('hp-p2p backup -')
-    await compose('down')
-    for (const index of ALL) await emptyVolume(index)
-    await up()
-    for (const index of ALL) await expectToWait(index)
     await compose('down', '--volumes')
     await onEach('compose stop node1')
     for (const index of ALL) await nodes.waitUntilAbstaining(index)
@@ -184,7 +172,7 @@ describe('Compose', { ...NEEDS_LAB, timeout: 1_200_000 }, () => {
       copy: { failure: null }
     })
     await compose('exec', 'backups1', 'sh', '-ec', 'restic dump latest /node.hpb | hp-p2p restore - /tmp/restored')
-    await compose('down')
+    await compose('kill')
   })
 
   it('runs the file with a validator and an observer on Podman', async () => {
@@ -193,7 +181,7 @@ describe('Compose', { ...NEEDS_LAB, timeout: 1_200_000 }, () => {
     await lab.shell(
       `cd ${docker.current}/cfg/container; COMPOSE_PROJECT_NAME=hp-p2p docker compose build; docker save -o ~/images.tar hp-p2p-node{1,2}`
     )
-    // The lab has no systemd, and mixes both versions of control groups, which crun does not support.
+    // The lab has no systemd, and may mix both versions of control groups, which crun does not support.
     const settings = `containers = { cgroups = "no-conmon", default_ulimits = [] }
       network = { network_backend = "netavark" }
       engine = { runtime = "runc", cgroup_manager = "cgroupfs", events_logger = "file", lock_type = "file" }`

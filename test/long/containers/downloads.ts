@@ -1,9 +1,9 @@
 /** What the container tests fetch from package registries. It stays in a cache, and nothing is installed on the machine. */
-import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { PACKAGE_DIR } from '../../../src/base/util/package.ts'
 import { cached } from '../../helpers/cached-folder.ts'
-import { bootstrap } from '../../helpers/machines.ts'
+import { fetchNodeTree } from '../../helpers/node-tree.ts'
 
 /** Debian 12's Docker and containerd are too old. Those of a later Debian run on it. */
 export const fetchTools = (): Promise<string> =>
@@ -24,41 +24,32 @@ export const fetchTools = (): Promise<string> =>
 /** Returns a tar file that stands in for the official image of Python, of which the Containerfile takes only /usr/local. */
 export async function fetchPythonImage(): Promise<string> {
   const script = `micromamba create -y -q -p "$PWD/root/usr/local" -c conda-forge python=3.15 pip
+    sed -i --follow-symlinks '1c #!/usr/local/bin/python3.15' root/usr/local/bin/pip*
     tar -C root -cf python.tar .
     rm -rf root`
   return join(await cached('containers/python', script), 'python.tar')
 }
 
 /**
- * Returns a tar file that stands in for the official image of Node.js. The Containerfile builds on it without a network,
- * because it has Debian's packages in a local repository, and those of `checkouts` in npm's cache.
+ * Returns a tar file that stands in for the official image of Node.js, on the Debian that the Containerfile names.
+ * That builds on it without a network, because it has Debian's packages in a local repository, and npm's in their cache.
  */
-export async function fetchBaseImage(checkouts: string[]): Promise<string> {
-  const registry = execFileSync('npm', ['config', 'get', 'registry'], { encoding: 'utf8' }).trim()
-  const script = `cp -a ${await bootstrap()} root
-    chroot root sh -ec 'apt-get clean; apt-get update; useradd --uid 1000 --create-home node
-      apt-get install -dy --no-install-recommends bubblewrap ca-certificates rclone restic tini \\
-        libffi8 libreadline8 libsqlite3-0 netbase tzdata
-      mkdir /debs; mv /var/cache/apt/archives/*.deb /debs; rm -rf /var/lib/apt/lists/* /usr/share/doc/* /usr/share/locale/*
+export async function fetchBaseImage(): Promise<string> {
+  const recipe = readFileSync(join(PACKAGE_DIR, 'cfg/container/Containerfile'), 'utf8')
+  const suite = /^ARG BASE=.*:\d+-(\w+)-slim$/m.exec(recipe)![1]
+  const packages = /apt-get install -y (.*?)\$\{PACKAGES\}/s.exec(recipe)![1]
+  const script = `debootstrap --variant=minbase --include=libatomic1 ${suite} root
+    chroot root bash -ec 'apt-get clean; apt-get update; useradd --uid 1000 --create-home node
+      apt-get install -dy ${packages}
+      mkdir /debs; mv /var/cache/apt/archives/*.deb /debs; rm -rf /var/lib/apt/lists/* /usr/share/{doc,locale,man}/*
       echo "deb [trusted=yes] file:/debs ./" >/etc/apt/sources.list'
     (cd root/debs; dpkg-scanpackages . >Packages)
-    micromamba create -y -q -p "$PWD/node" -c conda-forge nodejs=26
-    PATH=$PWD/node/bin:$PATH
-    mkdir root/usr/local/node
-    cp -a node/{bin,lib} root/usr/local/node
-    find root/usr/local/node -name '*.a' -delete
-    ln -s ../node/bin/{node,npm,npx} root/usr/local/bin
-    export npm_config_cache=$PWD/root/root/.npm
+    cp -a ${await fetchNodeTree()}/. root
     mkdir work
-    for checkout; do (
-      cd work
-      cp "$checkout"/{package.json,package-lock.json,.npmrc} .
-      npm ci --ignore-scripts
-      npm install --global --prefix global --ignore-scripts $(jq -r '.dependencies | to_entries[] | .key + "@" + .value' package.json)
-    ) done
-    printf 'offline=true\\nregistry=%s\\n' '${registry}' >root/root/.npmrc
+    cp "$1"/{package.json,package-lock.json,.npmrc} work
+    (cd work; npm ci --ignore-scripts --cache ../root/root/.npm)
     tar -C root -cf base.tar .
-    rm -rf root work node`
-  const locks = checkouts.map((checkout) => readFileSync(join(checkout, 'package-lock.json'), 'utf8'))
-  return join(await cached('containers/base', script, locks.join(), checkouts), 'base.tar')
+    rm -rf root work`
+  const lock = readFileSync(join(PACKAGE_DIR, 'package-lock.json'), 'utf8')
+  return join(await cached('containers/base', script, lock, [PACKAGE_DIR]), 'base.tar')
 }

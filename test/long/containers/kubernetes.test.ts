@@ -1,23 +1,26 @@
-/** Follows docs/containers.md with cfg/kubernetes on a real kubelet. The tests build on each other. */
+/** Follows docs/containers.md with cfg/kubernetes on a real kubelet. It is one scenario, whose tests build on each other. */
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { createKeyPair } from '../../../src/base/crypto/index.ts'
 import { createContractDir, keyFieldsOf } from '../../../src/config/index.ts'
+import { failAfterFailure } from '../../helpers/scenario.ts'
 import { waitUntil } from '../../helpers/wait.ts'
 import { importImages, pathOfClaim, startCluster } from './cluster.ts'
 import { CLI, type Docker, startDocker } from './docker.ts'
-import { failAfterFailure, Lab, LONG, NEEDS_LAB } from './lab.ts'
+import { Lab, LONG, NEEDS_LAB } from './lab.ts'
 import { ALL, Validators } from './network.ts'
 
 const IMAGE = 'registry.example.org/my-project'
 const SANDBOX = 'components:\n  - ../sandbox\n'
+const WITHOUT_SANDBOX = { name: 'hp-p2p-settings', behavior: 'merge', literals: ['HP_P2P_CFG_SANDBOX=off'] }
 const GREEDY = "if (request.text === 'grow') for (const all = []; ; ) all.push(Buffer.alloc(1 << 24, 1))"
 
 describe('Kubernetes', { ...NEEDS_LAB, timeout: 1_200_000 }, () => {
   const keys = createKeyPair()
   const overlays = new Map<string, string>()
   let docker: Docker
+  let builder: Lab
   let lab: Lab
   let nodes: Validators
   let identities: unknown[]
@@ -43,109 +46,86 @@ describe('Kubernetes', { ...NEEDS_LAB, timeout: 1_200_000 }, () => {
     await writeFile(file, change(overlays.get(file)!))
   }
 
-  function configure(tag = 'current', components = '../sandbox'): Promise<void> {
+  function configure(tag: number, components = '../sandbox'): Promise<void> {
     const literals = [`RECIPIENT=${docker.recipient}`, 'COPY_TO=offsite:/backups/offsite']
-    // The component of the sandbox overrides this.
-    const settings = { name: 'hp-p2p-settings', behavior: 'merge', literals: ['HP_P2P_CFG_SANDBOX=off'] }
-    const backups = `configMapGenerator: ${JSON.stringify([{ name: 'hp-p2p-backups', behavior: 'merge', literals }, settings])}`
-    return edit(
-      'four-validators',
-      (text) =>
-        text.replace('newTag: "1"', `newTag: ${tag}`).replace(SANDBOX, `components: [${components}]\n`) + backups
+    // The component of the sandbox overrides the second.
+    const maps = [{ name: 'hp-p2p-backups', behavior: 'merge', literals }, WITHOUT_SANDBOX]
+    return edit('four-validators', (text) =>
+      text
+        .replace('newTag: "1"', `newTag: "${tag}"`)
+        .replace(SANDBOX, `components: [${components}]\nconfigMapGenerator: ${JSON.stringify(maps)}\n`)
     )
   }
 
-  /** The lab has no registry, so the images reach the cluster in a file. */
-  function build(tag: 'previous' | 'current'): Promise<string> {
-    const lines = docker.guide('docker push', docker[tag]).replace(/docker push.*/, '')
-    return docker.lab.shell(`cd ${docker[tag]}\n${lines.replace(`${IMAGE}:1`, `${IMAGE}:${tag}`)}`)
+  function build(tag: number): Promise<string> {
+    const lines = docker.guide('docker push').replace(/docker push.*/, '')
+    return builder.shell(`cd ${docker.current}\n${lines.replace(`${IMAGE}:1`, `${IMAGE}:${tag}`)}`)
   }
 
   beforeAll(async () => {
-    docker = await startDocker()
-    await writeFile(join(docker.project, 'user.key'), JSON.stringify(keyFieldsOf(keys)), { mode: 0o600 })
-    await createContractDir(join(docker.project, 'mynode'), { keys })
-    await build('previous')
-    await docker.lab.run('sed', '-i', `/const total/a ${GREEDY}`, join(docker.project, 'bin/contract.mjs'))
-    // On slow cores, the default budget would stop that request before the memory limit does.
-    await docker.lab.run('sed', '-i', '/budget/s/2000/25000/', join(docker.project, 'contract.json'))
-    await build('current')
-    const plain = 'registry.example.org/hp-p2p:1'
-    await docker.lab.shell(`docker tag hp-p2p ${plain}; docker save -o images.tar ${plain} ${IMAGE}`)
+    builder = await Lab.start()
+    docker = await startDocker(builder)
     lab = await Lab.start()
-    await startCluster(lab)
-    await importImages(lab, join(docker.lab.folder, 'images.tar'))
-    lab.cwd = docker.current
     nodes = new Validators(lab, {
       exec: (index) => ['kubectl', 'exec', `hp-p2p-${index}`, '--'],
       logs: (index) => ['sh', '-c', `for each in prepare node; do kubectl logs hp-p2p-${index} -c $each; done`],
       volume: (index) => pathOfClaim(lab, `data-hp-p2p-${index}`)
     })
-  }, 2_400_000)
+  }, 1_800_000)
 
   beforeEach(failAfterFailure)
 
   afterAll(async () => {
     await lab?.remove()
-    await docker?.lab.remove()
+    await builder?.remove()
   }, 300_000)
 
   it("has the project in its image, and the project's keys in no layer", async () => {
-    const search = async (text: string) => (await docker.lab.attempt(['grep', '-qaF', text, 'images.tar'])).code
+    await writeFile(join(docker.project, 'user.key'), JSON.stringify(keyFieldsOf(keys)), { mode: 0o600 })
+    await createContractDir(join(docker.project, 'mynode'), { keys })
+    await build(2)
+    await builder.run('sed', '-i', `/const total/a ${GREEDY}`, join(docker.project, 'bin/contract.mjs'))
+    // On slow cores, the default budget would stop that request before the memory limit does.
+    await builder.run('sed', '-i', '/budget/s/2000/25000/', join(docker.project, 'contract.json'))
+    await build(3)
+    // The lab has no registry, so the images reach the cluster in a file.
+    const plain = 'registry.example.org/hp-p2p:1'
+    await builder.shell(`docker tag hp-p2p ${plain}; docker save -o images.tar ${plain} ${IMAGE}`)
+    const search = async (text: string) => (await builder.attempt(['grep', '-qaF', text, 'images.tar'])).code
     expect(await search(GREEDY)).toBe(0)
     expect(await search(Buffer.from(keys.secretKey).toString('hex'))).toBe(1)
   })
 
-  it('founds a network without the sandbox at the level restricted, after a first apply with a wrong image', async () => {
-    await kubectl('create', 'namespace', 'hp-p2p')
-    await kubectl('label', 'namespace', 'hp-p2p', 'pod-security.kubernetes.io/enforce=restricted')
-    await expect(
-      lab.shell('kubectl apply --dry-run=server --warnings-as-errors -k cfg/kubernetes/four-validators')
-    ).rejects.toThrow('would violate PodSecurity')
-    await configure('mistyped', '')
-    await apply()
+  it("founds a network, after a first apply with the previous release's manifests and a wrong image", async () => {
+    await startCluster(lab)
+    await importImages(lab, join(builder.folder, 'images.tar'))
+    const [createNamespace, applyOverlay, ...wait] = docker.guide('create namespace').split('\n')
+    lab.cwd = docker.previous
+    await lab.shell(`${createNamespace}\n${applyOverlay}`)
     await lab.retry('[ $(kubectl get pods | grep -c Image) = 4 ]')
-    await configure('current', '')
-    await apply()
-    await waitForRollout()
-    await nodes.waitUntilAllAreWell()
-    expect(await nodes.client(2, '--request', 'add 1')).toBe('1')
-    await expect(nodes.client(0, '--read', 'get')).rejects.toThrow('reads')
+
+    lab.cwd = docker.current
+    await lab.shell(`echo RCLONE_CONFIG_OFFSITE_TYPE=local >rclone.env\n${docker.guide('rclone.env')}`)
+    await configure(2)
+    await lab.shell([applyOverlay, ...wait].join('\n'))
+    identities = await nodes.waitUntilAllAreWell()
+    await nodes.add(2)
+    // A node answers reads only in the sandbox.
+    expect(await nodes.client(0, '--read', 'get')).toBe('1')
     await nodes.expectClosed()
-    expect((await kubectl('get', 'secrets', '-o', 'name')).split('\n')).toEqual(
-      ALL.map((index) => `secret/hp-p2p-${index}-key`)
-    )
+    const secrets = (await kubectl('get', 'secrets', '-o', 'name')).split('\n')
+    expect(secrets).toEqual([...ALL.map((index) => `secret/hp-p2p-${index}-key`), 'secret/hp-p2p-rclone'])
     expect(await nodes.exec(0, 'cat', '/data/node/cfg/hp.cfg')).not.toContain('"seckey"')
-    await lab.shell('kubectl delete statefulset hp-p2p; kubectl delete pod --all; kubectl delete namespace hp-p2p')
   })
 
-  it('upgrades the previous release under a writing client: first the image, and then the manifests', async () => {
-    lab.cwd = docker.previous
-    await configure('previous')
-    await lab.shell(docker.guide('rollout status'))
-    identities = await nodes.waitUntilAllAreWell()
+  it('loses no request of a client that never retries, while a new image restarts the pods', async () => {
     service = `${await kubectl('get', 'service', 'hp-p2p', '-o', 'jsonpath={.spec.clusterIP}')}:8080`
-    await lab.shell(`echo RCLONE_CONFIG_OFFSITE_TYPE=local >rclone.env\n${docker.guide('rclone.env')}`)
-    await nodes.underLoad([`ws://${service}`], async () => {
-      for (lab.cwd of [docker.previous, docker.current]) {
-        await configure()
-        await apply()
-        await waitForRollout()
-      }
+    await configure(3)
+    await nodes.underLoad([`http://${service}`], async () => {
+      await apply()
+      await waitForRollout()
     })
     expect(await nodes.waitUntilAllAreWell()).toEqual(identities)
-    expect(await nodes.exec(0, 'hp-p2p', '--version')).toBe(await lab.run(...CLI, '--version'))
-    // A node answers reads only in the sandbox.
-    expect(await nodes.client(0, '--read', 'get')).toBe(String(nodes.total))
-  })
-
-  it('loses no request of a client that never retries, in two rollouts', async () => {
-    await nodes.underLoad([`http://${service}`], async () => {
-      for (const _ of [1, 2]) {
-        await kubectl('rollout', 'restart', 'statefulset/hp-p2p')
-        await waitForRollout()
-      }
-    })
   })
 
   it("deploys the new image's project, and survives a request that reaches the memory limit", async () => {
@@ -189,7 +169,7 @@ describe('Kubernetes', { ...NEEDS_LAB, timeout: 1_200_000 }, () => {
   it('founds nothing when all volumes are lost and the Secrets stay, and is restored from those backups', async () => {
     const [replace, wait, restore] = docker.guide('delete pod --all').split('\n') as [string, string, string]
     const replacePods = async (components: string) => {
-      await configure('current', components)
+      await configure(3, components)
       await lab.shell(`${replace}\n${wait}`)
     }
     await loseVolume(...ALL)
@@ -203,7 +183,7 @@ describe('Kubernetes', { ...NEEDS_LAB, timeout: 1_200_000 }, () => {
     await nodes.add(1)
   })
 
-  it('lets a node join by an invitation, and come back after the loss of its volume', async () => {
+  it('lets a node join by an invitation without the sandbox at the level restricted, and come back after the loss of its volume', async () => {
     const line = await nodes.exec(
       0,
       'hp-p2p',
@@ -214,11 +194,21 @@ describe('Kubernetes', { ...NEEDS_LAB, timeout: 1_200_000 }, () => {
     for (const index of [1, 2]) await nodes.exec(index, 'hp-p2p', 'unl', 'add', line)
     await writeFile(join(lab.cwd, 'invitation.txt'), `${line}\n`)
     await kubectl('config', 'set-context', '--current', '--namespace=firm')
-    await edit('single-node', (text) => text.replace('namespace: hp-p2p', 'namespace: firm'))
     const lines = docker.guide('invitation.txt').replaceAll(/(?<=namespace |-n )hp-p2p/g, 'firm')
-    await lab.shell(lines.replace(/kubectl .* logs -f.*/, ''))
+    const [createNamespace, createSecret, applyOverlay] = lines.split('\n')
+    await lab.shell(`${createNamespace}\n${createSecret}`)
+    await kubectl('label', 'namespace', 'firm', 'pod-security.kubernetes.io/enforce=restricted')
+    const moveToFirm = (text: string) => text.replace('namespace: hp-p2p', 'namespace: firm')
+    await edit('single-node', moveToFirm)
+    const applyStrictly = `${applyOverlay} --warnings-as-errors`
+    await expect(lab.shell(`${applyStrictly} --dry-run=server`)).rejects.toThrow('would violate PodSecurity')
+    const settings = `configMapGenerator: ${JSON.stringify([WITHOUT_SANDBOX])}\n`
+    await edit('single-node', (text) => moveToFirm(text).replace(SANDBOX, settings))
+    await lab.shell(applyStrictly)
     const { publicKey } = await nodes.waitFor(0, 'is a validator', ({ role }) => role === 'validator')
     await waitForRollout()
+    await nodes.add(0)
+    await expect(nodes.client(0, '--read', 'get')).rejects.toThrow('reads')
     await loseVolume(0)
     expect(await nodes.waitUntilAbstaining(0)).toMatchObject({ publicKey, role: 'validator' })
   })

@@ -1,37 +1,29 @@
 /**
  * A private machine for a container engine. It has its own namespaces, no route out, and its files in a temporary folder.
- * Its control groups lie below the test's own, and so within its limits. All its processes end with the test's.
+ * All its processes end with the test's.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { mkdtemp } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import type { TestContext } from 'vitest'
 import { needs } from '../../helpers/needs.ts'
 import { run } from '../../helpers/pack.ts'
 import { waitUntil } from '../../helpers/wait.ts'
+import { ControlGroups } from './control-groups.ts'
 import { fetchTools } from './downloads.ts'
 
-const TOOLS = ['debootstrap', 'dpkg-scanpackages', 'age', 'jq', 'podman', 'iptables', 'nft', 'micromamba']
+const TOOLS = ['debootstrap', 'dpkg-scanpackages', 'age', 'podman', 'iptables', 'nft', 'micromamba']
 
-export const NEEDS_LAB = existsSync('/sys/fs/cgroup/memory')
-  ? needs(
-      `root, ${TOOLS.join(', ')}`,
-      process.getuid?.() === 0 && TOOLS.every((tool) => spawnSync(tool, ['--version']).status === 0)
-    )
-  : needs('cgroup v1', false)
+export const NEEDS_LAB = needs(
+  `root, ${TOOLS.join(', ')}`,
+  process.getuid?.() === 0 && TOOLS.every((tool) => spawnSync(tool, ['--version']).status === 0)
+)
 
 export const LONG = { timeoutMs: 600_000, everyMs: 2000 }
 /** The lab's own address, which exists only in its namespace. */
 export const ADDRESS = '10.200.0.1'
-
-/** In a lab that a failed test has left half changed, each later test would wait for minutes and report a false cause. */
-export function failAfterFailure({ task }: TestContext): void {
-  const failed = task.suite?.tasks.find(({ result }) => result?.state === 'fail')
-  if (failed) throw new Error(`not run, because it builds on the failed test "${failed.name}"`)
-}
 
 export interface Outcome {
   code: number
@@ -40,31 +32,8 @@ export interface Outcome {
   output: string
 }
 
-/** Makes a control group in each hierarchy. Returns its path, and the command that mounts the hierarchy. */
-function makeGroups(name: string): { path: string; mount: string }[] {
-  const rows = (file: string, separator: string) =>
-    readFileSync(file, 'utf8')
-      .trim()
-      .split('\n')
-      .map((line) => line.split(separator))
-  const mounts = rows('/proc/self/mounts', ' ')
-  return rows('/proc/self/cgroup', ':').flatMap(([, controllers, own]) => {
-    const [, top, type, options] =
-      mounts.find(([, , type, options]) =>
-        controllers ? type === 'cgroup' && `,${options},`.includes(`,${controllers},`) : type === 'cgroup2'
-      ) ?? []
-    if (top === undefined) return []
-    const path = join(top, own!, name)
-    mkdirSync(path)
-    if (controllers === 'cpuset')
-      for (const file of ['cpuset.cpus', 'cpuset.mems'])
-        writeFileSync(join(path, file), readFileSync(join(path, '..', file)))
-    return { path, mount: `mkdir -p ${top}; mount -t ${type} -o ${options} cgroup ${top}` }
-  })
-}
-
 /** The lab's first process, which runs until its input ends. */
-const bootScript = (groupMounts: string[]) => `
+const bootScript = (groups: ControlGroups) => `
   hostname lab
   mkdir lib log {etc,opt}{,-work}
   mount -t tmpfs tmpfs /run
@@ -78,10 +47,10 @@ const bootScript = (groupMounts: string[]) => `
   # The engines must change no setting of the real machine.
   umount -R /sys; mount --bind -o ro /run/sys /sys; mount -t tmpfs tmpfs /sys/fs/cgroup
   mount --bind -o ro /proc/sys /proc/sys; mount --bind /run/proc/sys/net /proc/sys/net
-  ${groupMounts.join('\n')}
+  ${groups.mountScript}
   mount --make-rshared /
   ip link set lo up; ip link add lab0 type bridge; ip address add ${ADDRESS}/24 dev lab0; ip link set lab0 up
-  touch booted
+  : >booted
   read _`
 
 export class Lab {
@@ -89,24 +58,16 @@ export class Lab {
   readonly tools: string
   /** Where commands run. */
   cwd: string
-  readonly #groups: string[]
+  readonly #groups: ControlGroups
   readonly #holder: ChildProcess
 
   private constructor(folder: string, tools: string) {
     this.folder = folder
     this.tools = tools
-    const groups = makeGroups(basename(folder))
     const namespaces = ['--net', '--mount', '--pid', '--uts', '--ipc', '--cgroup', '--fork', '--mount-proc']
     this.cwd = folder
-    this.#groups = groups.map(({ path }) => path)
-    this.#holder = this.#spawn(
-      'unshare',
-      ...namespaces,
-      'bash',
-      '--norc',
-      '-ec',
-      bootScript(groups.map(({ mount }) => mount))
-    )
+    this.#groups = new ControlGroups(basename(folder))
+    this.#holder = this.#spawn('unshare', ...namespaces, 'bash', '--norc', '-ec', bootScript(this.#groups))
     this.#holder.stderr?.pipe(process.stderr)
   }
 
@@ -114,13 +75,13 @@ export class Lab {
     const tools = await fetchTools()
     const lab = new Lab(await mkdtemp('/var/tmp/hp-lab-'), tools)
     await waitUntil('the lab', () => existsSync(join(lab.folder, 'booted')))
+    lab.#groups.delegate()
     return lab
   }
 
   #spawn(...words: string[]) {
-    const joining = this.#groups.map((group) => `echo $$ >${group}/cgroup.procs`).join('\n')
     const env = { PATH: `${this.tools}/bin:/usr/sbin:/usr/bin:/sbin:/bin`, HOME: this.folder }
-    return spawn('sh', ['-ec', `${joining}\nexec "$@"`, 'sh', ...words], { env, cwd: this.folder })
+    return spawn('sh', ['-ec', `${this.#groups.enterScript}\nexec "$@"`, 'sh', ...words], { env, cwd: this.folder })
   }
 
   /** Starts a command in the lab, and leaves its input open. */
@@ -129,6 +90,7 @@ export class Lab {
     const namespaces = ['--net', '--mount', '--uts', '--ipc', '--cgroup', `--pid=/proc/${pid}/ns/pid_for_children`]
     const child = this.#spawn('nsenter', `--target=${pid}`, ...namespaces, `--wdns=${this.cwd}`, ...words)
     child.stdin.on('error', () => {})
+    if (process.env.HP_DEBUG) process.stderr.write(`${new Date().toISOString()} $ ${words.join(' ')}\n`)
     const ended = Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')])
     const outcome = ended.then(([stdout, stderr]) => ({
       code: child.exitCode ?? 1,
@@ -168,8 +130,7 @@ export class Lab {
   async remove(): Promise<void> {
     this.#holder.stdin?.end()
     if (this.#holder.exitCode === null) await once(this.#holder, 'exit')
-    for (const group of this.#groups)
-      await waitUntil(`${group} is empty`, () => spawnSync('find', [group, '-type', 'd', '-delete']).status === 0)
+    await this.#groups.remove()
     await run('/', 'rm', '-rf', this.folder)
   }
 }

@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { cached } from '../../helpers/cached-folder.ts'
 import { bootstrap } from '../../helpers/machines.ts'
-import { run } from '../../helpers/pack.ts'
-import { preparePackage } from './setup.ts'
+import { fetchNodeTree } from '../../helpers/node-tree.ts'
+import { pack, run } from '../../helpers/pack.ts'
 
 const FIXTURES = fileURLToPath(new URL('../../fixtures/stock-kernel', import.meta.url))
 
@@ -17,7 +17,7 @@ export interface GuestDisk {
 }
 
 /** The cache holds only Debian's packages and a Python for the contract library, and nothing of this project. */
-async function fetchSystem(): Promise<string> {
+export async function fetchSystem(): Promise<string> {
   const script = `cp -a ${await bootstrap()} root
     micromamba create -y -q -p "$PWD/root/usr/local/python" -c conda-forge python=3.15
     ln -s ../python/bin/python3.15 root/usr/local/bin
@@ -58,7 +58,7 @@ export async function makeGuestDisk(): Promise<GuestDisk> {
   const system = await fetchSystem()
   const folder = await mkdtemp('/var/tmp/hp-guest-')
   try {
-    const { files, tarball } = await preparePackage(folder)
+    const [files, tarball] = [await fetchNodeTree(), await pack(folder)]
     await run(folder, 'unshare', '--mount', '--net', 'sh', '-ec', MAKE_IMAGE, 'sh', system, files, tarball, FIXTURES)
     const image = await open(join(folder, 'image'), 'r+')
     return { image, kernel: join(system, 'vmlinuz'), initrd: join(system, 'initrd.img') }

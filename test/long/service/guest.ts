@@ -112,6 +112,6 @@ export class Guest {
     // A command in a loop would push the node's log out of the excerpt.
     if (/ sudo\[\d+\]: /.test(line)) return
     this.#console.push(line)
-    if (process.env.HP_DEBUG) process.stderr.write(`${line}\n`)
+    if (process.env.HP_DEBUG) process.stderr.write(`${new Date().toISOString()} ${line}\n`)
   }
 }

@@ -1,15 +1,20 @@
-/** The life of a service on one machine with a real systemd. Each test goes on where the one before it has ended. */
+/**
+ * "Manage a service" of docs/deployment.md, and what can go wrong there, on one machine with a real systemd.
+ * Each test goes on where the one before it has ended.
+ */
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { beforeAll, describe, expect, it } from 'vitest'
+import { beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { VERSION } from '../../../src/base/util/package.ts'
 import { makeTempDir } from '../../helpers/cluster.ts'
 import { type Machine, NEEDS_MACHINES } from '../../helpers/machines.ts'
 import { buildRelease, PREVIOUS_RELEASE } from '../../helpers/old-release.ts'
 import { run } from '../../helpers/pack.ts'
+import { failAfterFailure } from '../../helpers/scenario.ts'
 import { waitUntil } from '../../helpers/wait.ts'
+import { testOffsiteBackups } from './offsite-backups.ts'
 import { restoreLastNight } from './restore.ts'
-import { fetchHttps, SETUP_MS, startMachines, waitForSync } from './setup.ts'
+import { expectRefusal, fetchHttps, SETUP_MS, startMachines, waitForSync } from './setup.ts'
 
 const DIR = '/var/lib/hp-p2p/node'
 const UNIT = '/etc/systemd/system/hp-p2p@node.service'
@@ -35,11 +40,7 @@ describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
   let count = 0
   const expectNextCount = async () =>
     expect(JSON.parse(await fetchHttps(north, '/', '-d x'))).toEqual({ count: ++count, seesKey: false })
-  const refuses = async (command: string, words: string) =>
-    expect(await north.attempt(command)).toEqual({
-      code: expect.toBeOneOf([1, 2, 3]),
-      output: expect.stringContaining(words)
-    })
+  const refuses = (command: string, words: string) => expectRefusal(north, command, words)
   const listKeys = () => north.run('sudo find /home /var/lib -name hp.cfg')
   const mainPid = () => north.run('systemctl show --value -p MainPID hp-p2p@node')
 
@@ -52,6 +53,8 @@ describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
     await north.receive(app)
     await north.run(`${INSTALL_PACKAGE}; hp-p2p new node --binary app`)
   }, SETUP_MS)
+
+  beforeEach(failAfterFailure)
 
   it('changes nothing in a dry run, or if something stands in the way', async () => {
     const look = () => north.run("sudo find /etc /var/lib node -type f -printf '%p %T@ %u\\n' | sort | sha256sum")
@@ -67,10 +70,8 @@ describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
     expect(await look()).toBe(before)
   })
 
-  it('moves no node with a link, a mount or a low port, and none to a full disk', async () => {
-    await north.run('mv node/hist hist; ln -s ../hist node/hist')
-    await refuses(INSTALL, 'node/hist is a link')
-    await north.run("rm node/hist; mv hist node; mkdir 'node/a b'; sudo mount -t tmpfs disk 'node/a b'")
+  it('moves no node with a mount or a low port, and none to a full disk', async () => {
+    await north.run("mkdir 'node/a b'; sudo mount -t tmpfs disk 'node/a b'")
     await refuses(INSTALL, 'node/a b is a mount point')
     await north.run("sudo umount 'node/a b'; rmdir 'node/a b'; sed -i.old 's/: 8080/: 81/' node/cfg/hp.cfg")
     await refuses(INSTALL, 'may not open port 81')
@@ -275,6 +276,8 @@ describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
     await expectNextCount()
     await north.run('sudo hp-p2p service remove')
   })
+
+  describe('has backups that', () => testOffsiteBackups(() => north))
 
   it('updates a service that the previous release has installed', async () => {
     const dir = '/var/lib/hp-p2p/shop'

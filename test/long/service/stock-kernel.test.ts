@@ -3,7 +3,7 @@
  * can neither choose the version of control groups nor lose power. Each test goes on where the one before it has ended.
  */
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest'
-import { failAfterFailure } from '../containers/lab.ts'
+import { failAfterFailure } from '../../helpers/scenario.ts'
 import { Guest, NEEDS_GUEST } from './guest.ts'
 import { makeGuestDisk } from './guest-disk.ts'
 import { SETUP_MS } from './setup.ts'
@@ -100,8 +100,11 @@ describe('a service on a stock kernel', { ...NEEDS_GUEST, timeout: 1_200_000 }, 
     for (const name of inDoubt) await write(name)
     await write()
     await expectEachWriteOnce()
-    expect(await guest.run('sudo hp-p2p ledger verify')).toMatch(/^\d+ ledgers are sound/)
     expect(await showUnit('NRestarts')).toBe('0')
+  })
+
+  it('has sound ledgers after those cuts', async () => {
+    expect(await guest.run('sudo hp-p2p ledger verify')).toMatch(/^\d+ ledgers are sound/)
   })
 
   it('fails a request at the memory limit, also one that only the control group sees, and goes on', async () => {

@@ -1,14 +1,15 @@
-import { appendFile, symlink, writeFile } from 'node:fs/promises'
+import { appendFile, link, rename, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { withTempDir } from '../../../src/base/util/files.ts'
 import { adviseOnTunnel } from '../../../src/cli/commands/console.ts'
+import { readBackupFlags, requireRemote } from '../../../src/cli/service/backups.ts'
 import { formatSite, readDomain } from '../../../src/cli/service/caddy.ts'
 import { listNewPorts, planReload } from '../../../src/cli/service/caddy-server.ts'
 import { readOwnFile, writeOwnFile } from '../../../src/cli/service/own-files.ts'
 import { serviceOf } from '../../../src/cli/service/places.ts'
-import { requireSettingsInFile, requireVisiblePaths } from '../../../src/cli/service/requirements.ts'
+import { requireMovable, requireSettingsInFile, requireVisiblePaths } from '../../../src/cli/service/requirements.ts'
 import { findSharedPorts } from '../../../src/cli/service/shared-ports.ts'
 import { compareSite } from '../../../src/cli/service/site-check.ts'
 import { createContractDir, type NodeConfig } from '../../../src/config/index.ts'
@@ -111,4 +112,24 @@ it('refuses paths in hp.cfg that a service would not find', async () => {
   ]
   for (const settings of lost)
     await expect(requireVisiblePaths('/opt/hp-node', settings)).rejects.toThrow('would not find')
+})
+
+it('moves no node of which a copy would leave a part, or its key, behind', () =>
+  withTempDir(join(tmpdir(), 'hp-service-'), async (root) => {
+    const dir = join(root, 'node')
+    await createContractDir(dir)
+    await link(join(dir, 'cfg/hp.cfg'), join(root, 'twin'))
+    await expect(requireMovable(dir, serviceOf(dir))).rejects.toThrow('hp.cfg has a hard link')
+    await rename(join(dir, 'hist'), join(root, 'hist'))
+    await symlink('../hist', join(dir, 'hist'))
+    await expect(requireMovable(dir, serviceOf(dir))).rejects.toThrow('node/hist is a link')
+  }))
+
+it("keeps credentials out of the backup's unit, and unencrypted backups on the machine", async () => {
+  await expect(readBackupFlags({ copyTo: 'offsite,secret_access_key=x:bucket' })).rejects.toThrow(
+    'put all else into /etc/hp-p2p/rclone.conf'
+  )
+  const settings = { recipients: [], copyTo: 'offsite:bucket', restic: false }
+  await expect(requireRemote(settings)).rejects.toThrow('add --recipient')
+  await expect(requireRemote({ ...settings, restic: true })).rejects.toThrow('give only one kind')
 })

@@ -1,11 +1,11 @@
-/** A service whose backups leave the machine, with a real systemd, rclone and age. Each test goes on from the last. */
+/** The part of life.test.ts in which the service's backups leave the machine, with a real rclone, age and restic. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { beforeAll, describe, expect, it } from 'vitest'
-import { type Machine, NEEDS_MACHINES } from '../../helpers/machines.ts'
+import { beforeAll, expect, it } from 'vitest'
+import type { Machine } from '../../helpers/machines.ts'
 import { describeRemote, installTool, S3_KEY, serveS3 } from '../../helpers/s3.ts'
 import { waitUntil } from '../../helpers/wait.ts'
-import { SETUP_MS, startMachines, waitForSync } from './setup.ts'
+import { expectRefusal, SETUP_MS, waitForSync } from './setup.ts'
 
 const CONFIG = '/etc/hp-p2p/rclone.conf'
 const INSTALL = 'sudo hp-p2p service install node'
@@ -13,23 +13,20 @@ const OFFSITE = '--recipients-file recipients.txt --copy-to offsite:bucket/north
 const NIGHT = 'sudo systemctl start hp-p2p-backup@node'
 const PORT = 9000
 
-describe("a service's backups", { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
+/** Begins with a removed service, and ends with one. */
+export function testOffsiteBackups(getMachine: () => Machine): void {
   let north: Machine
-  const refuses = async (command: string, words: string) =>
-    expect(await north.attempt(command)).toEqual({
-      code: expect.toBeOneOf([1, 2]),
-      output: expect.stringContaining(words)
-    })
+  const refuses = (command: string, words: string) => expectRefusal(north, command, words)
   const list = async (folder: string) => (await north.run(`sudo ls ${folder}`)).split('\n')
   const [listHere, listThere] = [() => list('/var/lib/hp-p2p-backups/node'), () => list('/srv/s3/bucket/north')]
   const saveRemote = (secret?: string) =>
     north.run(`echo '${describeRemote(PORT, secret)}' > remote; sudo install -D -m 600 remote ${CONFIG}`)
 
   beforeAll(async () => {
-    north = (await startMachines('north'))[0] as Machine
+    north = getMachine()
     await north.receive(join(await installTool('rclone'), 'rclone'))
     await north.receive(join(await installTool('age'), 'age-keygen'))
-    await north.run(`sudo npm install --global ./hp-p2p-*.tgz; hp-p2p new node --binary /bin/true
+    await north.run(`sudo mv /var/lib/hp-p2p/node .; sudo chown -R olga: node; sudo rm -r /var/lib/hp-p2p{,-backups}
       ./age-keygen -o key.txt; ./age-keygen -y key.txt > recipients.txt
       sudo mkdir -p /srv/s3/bucket; sudo systemd-run "$PWD/rclone" ${serveS3('/srv/s3', PORT).join(' ')}`)
     await waitUntil('S3', async () => (await north.run(`ss -Hltn sport ${PORT}`)) !== '')
@@ -41,9 +38,6 @@ describe("a service's backups", { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
     await refuses(`${INSTALL} ${OFFSITE}`, `sudo rclone config --config ${CONFIG}`)
     await saveRemote('wrong')
     await refuses(`${INSTALL} ${OFFSITE.replace('offsite:', 'other:')}`, 'has no remote "other"')
-    await refuses(`${INSTALL} ${OFFSITE.replace(':', ',secret_access_key=x:')}`, `put all else into ${CONFIG}`)
-    await refuses(`${INSTALL} --copy-to offsite:bucket`, 'add --recipient')
-    await refuses(`${INSTALL} --recipients-file key.txt`, 'is a secret key')
     await north.run('test -d node; test ! -e /var/lib/hp-p2p')
   })
 
@@ -97,7 +91,6 @@ describe("a service's backups", { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
     await north.receive(join(await installTool('restic'), 'restic'))
     await north.run('sudo install restic /usr/local/bin')
     await refuses(`${INSTALL} --restic`, `${file} must set RESTIC_REPOSITORY and RESTIC_PASSWORD`)
-    await refuses(`${INSTALL} --restic ${OFFSITE}`, 'give only one kind')
     const lines = [
       `RESTIC_REPOSITORY=s3:http://127.0.0.1:${PORT}/bucket/restic`,
       // A shell reads the dollar sign, the comment and the line end differently.
@@ -111,7 +104,8 @@ describe("a service's backups", { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
     await north.run(NIGHT)
     expect(await list('/srv/s3/bucket/restic/snapshots')).toHaveLength(3)
     expect((await listHere()).filter((name) => name.endsWith('.hpb'))).toHaveLength(1)
-    const restored = await north.run(`${restic('dump latest /node.hpb')} > node.hpb; hp-p2p restore node.hpb trial`)
+    const restored = await north.run(`${restic('dump latest /node.hpb')} | hp-p2p restore - trial`)
     expect(restored).toContain((await waitForSync(north, 'node')).publicKey)
+    await north.run('sudo hp-p2p service remove node')
   })
-})
+}
