@@ -54,6 +54,8 @@ export class KeptStates {
     const records = from === undefined ? [] : await listUndoRecords(this.#copy.config.dir)
     const recent = records.findLast(({ seq }) => seq >= this.#source.first && seq <= (from ?? 0))
     if (recent !== undefined) this.#recent.add(recent.seq)
+    // A record names the last ledger that ran on a state, so a later one may lead to this ledger's too.
+    if (from !== undefined) this.#recent.add(from)
     const seqs = this.#listLedgers()
     const usable = seqs.filter((seq) => seq <= (from ?? to))
     for (const seq of new Set(from === undefined ? usable : [from, ...usable.reverse()])) {

@@ -3,9 +3,12 @@ import fs from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { withFd } from '../../../../src/base/util/files.ts'
+import { DirectoryCopy } from '../../../../src/cli/debug/replay/copy.ts'
+import { KeptStates } from '../../../../src/cli/debug/replay/kept-states.ts'
 import { Checkpoints, findSurplus } from '../../../../src/engine/replication/history/checkpoints.ts'
 import { type Checkpoint, listCheckpoints } from '../../../../src/storage/state/checkpoint-files.ts'
 import { copyTree, hashState, listUndoRecords, stepBack } from '../../../../src/storage/state/index.ts'
+import { makeTempDir } from '../../../helpers/cluster.ts'
 import { log, ZERO } from '../../storage/ledger/chain.ts'
 import { openState } from './helpers.ts'
 
@@ -139,6 +142,23 @@ it('keeps the undo log within its share, and erases it with the ledgers', async 
   await execute(6, 'large'.repeat(5000))
   await execute(7, 'overwrites too much')
   expect(await listSeqs()).toEqual([])
+})
+
+it('lets a replay start at a ledger that has left the state as it was, with no older record or checkpoint', async () => {
+  const { dir, state, write } = await openState()
+  const before = await write({ file: 'too large for a checkpoint'.repeat(1000) })
+  await state.commit(before)
+  const { signal } = new AbortController()
+  const config = { dir, history: 400, historyStateBytes: 40_000, users: {} }
+  const checkpoints = new Checkpoints({ config, state, ledgers: { first: () => 1 }, log, signal })
+  checkpoints.executing({ ...ZERO.header, seq: 8, result: { ...ZERO.header.result, stateRoot: before } })
+  await checkpoints.idle()
+  const after = await write({ added: '' })
+  await state.commit(after)
+  const copy = new DirectoryCopy(config as never, await makeTempDir(), signal)
+  onTestFinished(() => copy.close())
+  const source = { first: 1, tip: 9, rootAt: async (seq: number) => (seq < 9 ? before : after), export: async () => {} }
+  expect(await (await KeptStates.find(source, copy)).start(5, 8)).toBe(5)
 })
 
 it('thins out old checkpoints, but keeps the first', () => {
