@@ -1,7 +1,7 @@
 /** All that the node and the commands know of an adapter: its options, and the files that it adds to a program. */
 export { adaptedOf, toArguments } from './arguments.ts'
 export { FOLDER_MARK, RECORD, SEED_DATA } from './data.ts'
-export { listStopHabits } from './http/save-habits.ts'
+export { listLateHabits } from './http/save-habits.ts'
 export { findCoveredData } from './local.ts'
 export {
   ADAPTER_FILE,

@@ -7,7 +7,11 @@ import { makeUniqueDir } from '../base/util/unique-dir.ts'
 
 /** Runs `work` in a temporary folder, and removes whatever a contract has left there. */
 export async function inWorkFolder<T>(name: string, work: (folder: string) => Promise<T>): Promise<T> {
-  const folder = await realpath(await makeUniqueDir(join(tmpdir(), `hp-${name}-`)))
+  return await useAndRemove(await realpath(await makeUniqueDir(join(tmpdir(), `hp-${name}-`))), work)
+}
+
+/** The same for a new folder that the caller has made. */
+export async function useAndRemove<T>(folder: string, work: (folder: string) => Promise<T>): Promise<T> {
   // A reader such as `head` ends the command at once, and the users' data must not stay behind.
   const removeAtExit = (): void => {
     try {

@@ -5,9 +5,11 @@
  *
  * - A rehearsal changes nothing that is agreed. If the stop has saved, the node only asks for a coordinated restart, in
  *   which each adapter sees the same, and awaits such saves from then on. So one validator rehearses for all.
- * - Data comes before logins. If an unsaved write is at stake and no rehearsal of this program has ever reached its end,
- *   the real server is restarted instead.
+ * - Data comes before logins. If an unsaved write is at stake and the copy gives no verdict, the real server is restarted
+ *   instead. That shortens the next replay. If that gives none either, no copy works here, and no further restart follows.
+ * - A write's key is settled only once a stop has had nothing to save, or the real server was restarted in its place.
  */
+import { isUnsavedKey } from '../base/model/server-memory.ts'
 import { tryParseJson } from '../base/util/json.ts'
 import { pause } from '../base/util/pause.ts'
 import { orNull } from '../storage/ledger/index.ts'
@@ -28,9 +30,10 @@ type Untried = NonNullable<NodeView['engine']['status']['contract']['untriedWrit
 /** What this node has rehearsed of one program. */
 interface Progress {
   program: string | undefined
-  keys: Set<string>
+  settled: Set<string>
   count: number
-  hasSeenStop: boolean
+  /** True from a restart for lack of a verdict until the next verdict. */
+  hasRestartedInstead: boolean
 }
 
 export class ServerRehearsals {
@@ -38,6 +41,7 @@ export class ServerRehearsals {
   private readonly run: typeof runOwnCommand
   #progress: Progress | null = null
   #nextMs = 0
+  #triedSeq = 0
 
   constructor(node: Node, run = runOwnCommand) {
     this.node = node
@@ -48,18 +52,19 @@ export class ServerRehearsals {
   async poll(): Promise<void> {
     const { chain, engine, ledgers, log } = this.node
     const untried = engine.status.contract.untriedWrites
-    if (untried === null || performance.now() < this.#nextMs) return
+    if (untried === null || untried.seq === this.#triedSeq || performance.now() < this.#nextMs) return
     const { program } = chain.agreed
     if (this.#progress === null || this.#progress.program !== program)
-      this.#progress = { program, keys: new Set(), count: 0, hasSeenStop: false }
+      this.#progress = { program, settled: new Set(), count: 0, hasRestartedInstead: false }
     const progress = this.#progress
-    if (untried.keys.every((key) => progress.keys.has(key)) || !this.#isFirstValidator()) return
+    const keys = untried.keys.filter((key) => !progress.settled.has(key))
+    if (keys.length === 0 || !this.#isFirstValidator()) return
     // A ledger can be replayed once the next one has its result.
     if (untried.seq >= ledgers.tip().seq) return engine.requestLedger()
-    for (const key of untried.keys) progress.keys.add(key)
+    this.#triedSeq = untried.seq
     const beganMs = performance.now()
     this.#nextMs = Number.POSITIVE_INFINITY
-    await this.#rehearse(untried, progress).catch((error: Error) =>
+    await this.#rehearse({ ...untried, keys }, progress).catch((error: Error) =>
       log.warn(`a rehearsal has failed: ${error.message}`)
     )
     const pauseMs = ++progress.count < WITHOUT_PAUSE ? 0 : PAUSE_FACTOR * (performance.now() - beganMs)
@@ -72,21 +77,22 @@ export class ServerRehearsals {
     return chain.agreed.unl.find((key) => key === publicKey || connectedValidators.includes(key)) === publicKey
   }
 
-  async #rehearse({ start, seq, isUnsaved }: Untried, progress: Progress): Promise<void> {
+  async #rehearse({ start, seq, keys }: Untried, progress: Progress): Promise<void> {
     const { config, engine, ledgers, log, signal } = this.node
     const from = (await orNull(ledgers.seqOf(start))) ?? seq
     const words = ['replay', config.dir, '--from', `${from}`, '--to', `${seq}`, '--rehearse-stop', '--json']
     const { stdout, stderr } = isConfined(this.node) ? await this.run(words, signal, LIMIT_MS) : UNCONFINED
-    // A restart in the meantime has shown the same.
+    // After a restart or a kill in the meantime, the next server's writes are named again.
     const isRunning = () => !signal.aborted && engine.status.contract.untriedWrites?.start === start
     if (!isRunning()) return
     const { savesOnStop } = (tryParseJson(stdout) ?? {}) as { savesOnStop?: boolean }
-    const needsRestart = savesOnStop ?? (isUnsaved && !progress.hasSeenStop)
-    progress.hasSeenStop ||= needsRestart || savesOnStop === false
+    const restartsInstead = savesOnStop === undefined && keys.some(isUnsavedKey) && !progress.hasRestartedInstead
+    if (restartsInstead || savesOnStop !== undefined) progress.hasRestartedInstead = restartsInstead
+    if (restartsInstead || savesOnStop === false) for (const key of keys) progress.settled.add(key)
     const what = `a copy of the adapted server, stopped after ledger ${seq},`
     if (savesOnStop === undefined) log.warn(`${what} could not show whether it holds writes back: ${stderr}`)
     else log.info(`${what} had ${savesOnStop ? 'writes' : 'nothing'} left to save`)
-    while (needsRestart && isRunning()) {
+    while ((savesOnStop || restartsInstead) && isRunning()) {
       await engine.saveServer()
       if (isRunning()) await pause(ASK_AGAIN_MS, signal)
     }

@@ -9,6 +9,7 @@ import { skipFor } from '../helpers/needs.ts'
 import { findTracingLack } from '../helpers/tracing-lack.ts'
 
 const ON_SIGTERM = "process.on('SIGTERM', () => { save(); process.exit() })"
+const STOPPED = 'saves only when it is stopped'
 
 /** The server adds each path but / to its data, and answers with all of it. @param then runs after that */
 async function open(setup: string, then = '', json = {}, keys = {}) {
@@ -71,7 +72,41 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
     await ask('POST /one?text=apples', 'POST /two?text=pears')
     await send([], { renews: true })
     await ask('POST /three?text=plums')
-    expect(node.runner.serverMemory).toBe('saved')
+    expect(node.runner.lostMemory).not.toContain(STOPPED)
+  })
+
+  it('is not stopped for a search because it writes the same data again as it ends', async () => {
+    const { ask, send, node } = await open(ON_SIGTERM, "if (url === '/search') data = data.slice(0, -7); else save()")
+    await ask('POST /one', 'POST /search')
+    await send([], { renews: true })
+    await ask('GET /', 'POST /search')
+    expect(node.runner.lostMemory).not.toContain(STOPPED)
+  })
+
+  it.each([
+    ['alone', ''],
+    ['and on SIGTERM', ON_SIGTERM]
+  ])('keeps its memory after a restart has shown that it saves by a timer %s', async (_, setup) => {
+    const { ask, send, fileOf, node } = await open(`setInterval(save, 30_000); ${setup}`)
+    await ask('GET /', 'POST /one')
+    await send([], { renews: true })
+    await ask('GET /', 'POST /two')
+    expect(fileOf('data')).toBe('/one/two')
+    expect(node.runner.lostMemory).not.toContain(STOPPED)
+  })
+
+  it('is rehearsed for its own writes, whatever users make it print', async () => {
+    const { ask, node, dir } = await open(
+      '',
+      "if (url === '/print') console.error(fs.readFileSync('../bin/text', 'utf8'))"
+    )
+    await ask('GET /', 'POST /one')
+    const named = node.runner.untriedWrites
+    const line = /.*writes for a rehearsal.*/.exec(await node.takePrinted())?.[0] ?? ''
+    expect(line).toContain(named?.start)
+    writeFileSync(join(dir, 'bin/text'), line.replace(named?.start ?? '', '0'.repeat(64)))
+    expect(await ask('GET /print')).toBe('200 /one/print')
+    expect(node.runner.untriedWrites).toEqual(named)
   })
 
   it('names a few writes of each route for a rehearsal', async () => {
@@ -79,7 +114,7 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
     await ask('POST /file', 'POST /file')
     expect(node.runner.untriedWrites).toBeNull()
     await ask('POST /notes/1', 'POST /notes/2', 'POST /notes/3', 'POST /tags')
-    expect(node.runner.untriedWrites).toMatchObject({ isUnsaved: true, keys: { length: 2 } })
+    expect(node.runner.untriedWrites).toMatchObject({ keys: Array(2).fill(expect.stringMatching(/^unsaved/)) })
   })
 
   it('has a short timer awaited after a GET that no read has tried', async () => {

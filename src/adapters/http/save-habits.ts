@@ -54,6 +54,6 @@ export class SaveHabits extends Set<Habit> {
   }
 }
 
-/** The habits in this state for which its server is stopped. */
-export const listStopHabits = (stateDir: string): Habit[] =>
-  [...SaveHabits.read(stateDir)].filter((habit) => habit === 'stop' || habit === 'partly')
+/** The habits in this state for which an answer waits for a save. */
+export const listLateHabits = (stateDir: string): Habit[] =>
+  [...SaveHabits.read(stateDir)].filter((habit) => habit !== 'memory' && habit !== 'at-once')

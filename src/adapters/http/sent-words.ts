@@ -5,9 +5,9 @@
  *
  * The lack of such a word proves nothing, since a server may compress its data.
  */
-import { lstatSync } from 'node:fs'
 import { type FileChanges, fileClock, nextFileTime } from '../changes.ts'
 import { readStart } from '../file-blocks.ts'
+import { type DataFile, listData, READ_BYTES_MAX } from './data-files.ts'
 import type { HttpRequest } from './message.ts'
 
 /** A whole word that is not the name of a field. Bytes beyond ASCII count as letters. */
@@ -15,7 +15,6 @@ const WORD = /(?<![\w\x80-\xff]| name=")[\w\x80-\xff]{5,}(?![\w\x80-\xff]|"?\s?[
 const BODY_BYTES_MAX = 64 * 1024
 const WORD_LENGTH_MAX = 24
 const WORDS_MAX = { ofRequest: 16, inAll: 128 }
-const SEARCHED_BYTES_MAX = 64 * 1024 * 1024
 
 function wordsOf({ target, body }: HttpRequest): string[] {
   const text = `${target.replace(/^[^?]*/, '')} ${body.toString('latin1', 0, BODY_BYTES_MAX)}`
@@ -47,12 +46,12 @@ export class SentWords {
   /** Returns a test of whether a word has reached its first file since now. */
   async watch(): Promise<() => boolean> {
     if (this.#words.length === 0) return () => false
-    const written = new Set(this.#listData(this.#sinceNs).map(({ path }) => path))
-    const files = this.#listData(0n).sort(
+    const written = new Set(listData(this.changes, this.#sinceNs).map(({ path }) => path))
+    const files = listData(this.changes, 0n).sort(
       (one, other) => Number(written.has(other.path)) - Number(written.has(one.path))
     )
     let missing = this.#words
-    let leftBytes = SEARCHED_BYTES_MAX
+    let leftBytes = READ_BYTES_MAX
     const unsearched = new Set<string>()
     for (const { path, size } of files) {
       leftBytes -= size
@@ -62,23 +61,12 @@ export class SentWords {
     if (!written.isDisjointFrom(unsearched)) return () => false
     const sinceNs = await nextFileTime()
     const hasWord = ({ path, size }: DataFile) => this.#findMissing(missing, path, size).length < missing.length
-    return () => this.#listData(sinceNs).some((file) => !unsearched.has(file.path) && hasWord(file))
-  }
-
-  /** Lists the files other than logs that were written since then, in an order that all nodes share: smallest first. */
-  #listData(sinceNs: bigint): DataFile[] {
-    const { changes } = this
-    const files: DataFile[] = []
-    for (const path of changes.listSince(sinceNs).sort()) {
-      const stats = lstatSync(`${changes.root}/${path}`, { throwIfNoEntry: false })
-      if (stats?.isFile() && !changes.isLog(path)) files.push({ path, size: stats.size })
-    }
-    return files.sort((one, other) => one.size - other.size)
+    return () => listData(this.changes, sinceNs).some((file) => !unsearched.has(file.path) && hasWord(file))
   }
 
   #findMissing(words: string[], path: string, size: number): string[] {
     if (words.length === 0) return words
-    const text = readStart(`${this.changes.root}/${path}`, Math.min(size, SEARCHED_BYTES_MAX)).toString('latin1')
+    const text = readStart(`${this.changes.root}/${path}`, Math.min(size, READ_BYTES_MAX)).toString('latin1')
     // One pass finds whether any is there. Words hold no character that a pattern would take for an operator.
     let missing = words
     for (let from = 0; missing.length > 0;) {
@@ -89,9 +77,4 @@ export class SentWords {
     }
     return missing
   }
-}
-
-interface DataFile {
-  path: string
-  size: number
 }

@@ -25,6 +25,7 @@ import type { AdapterOptions } from '../options.ts'
 import { retries } from '../undo-request.ts'
 import { world } from '../world.ts'
 import { isLogin } from './credentials.ts'
+import { hashData } from './data-files.ts'
 import { DRAIN_MS, type LateWrites, mustSave, PROBE_MS, STAYS_BUSY, WALL_MS } from './late-writes.ts'
 import type { HttpRequest, HttpResponse } from './message.ts'
 import { type Habit, SaveHabits } from './save-habits.ts'
@@ -72,7 +73,7 @@ const isUnsavedWrite = ({ isWrite, isSaved }: Confirmed): boolean => isWrite && 
 
 export class Staying {
   private readonly options: AdapterOptions
-  private readonly stateDir: string
+  private readonly changes: FileChanges
   private readonly late: LateWrites
   readonly #words: SentWords
   readonly #untried = new UntriedRoutes()
@@ -90,7 +91,7 @@ export class Staying {
 
   constructor(options: AdapterOptions, changes: FileChanges, late: LateWrites) {
     this.options = options
-    this.stateDir = changes.root
+    this.changes = changes
     this.#words = new SentWords(changes)
     this.late = late
   }
@@ -125,7 +126,7 @@ export class Staying {
   }
 
   get #learnt(): SaveHabits {
-    this.#habits ??= SaveHabits.read(this.stateDir)
+    this.#habits ??= SaveHabits.read(this.changes.root)
     return this.#habits
   }
 
@@ -219,7 +220,8 @@ export class Staying {
     if (hasSaved) for (const { request } of watched.filter(isUnsavedWrite)) this.#words.note(request)
     const writes = watched.map((each) => ({ route: each.route, isSaved: hasSaved || !isUnsavedWrite(each) }))
     const untried = this.#untried.choose(writes)
-    if (untried !== null && (hasUnsaved || !mayRehearse)) console.error(formatUntried(untried))
+    if (untried !== null && (hasUnsaved || !mayRehearse))
+      console.error(formatUntried(untried, running.facts?.lcl ?? ''))
     return true
   }
 
@@ -255,16 +257,20 @@ export class Staying {
     const findSave = await this.late.watchSaves()
     const isUnsaved = async () => this.#holdsUnsaved && (await findSave()) === null
     await this.late.drain(server, async () => false)
+    const hasDrainWritten = (await findSave()) !== null
     const findLaterSave = await this.late.watchSaves()
+    const drained = this.#holdsUnsaved ? hashData(this.changes) : null
     await this.#runUntilSaved(isUnsaved, LAST_DRAIN_MS, DRAIN_MS)
     const hasSavedWord = await this.#words.watch()
     await this.late.terminate(server)
     this.late.mayTakeLong = false
     const hasSaved = this.#hasServed && (await findSave()) !== null
     if (hasSaved) habits.savedAtMs = running.farewellMs
+    // Many servers write all their data once more as they end.
+    const hasSavedLater = drained !== null && (await findLaterSave()) !== null && hashData(this.changes) !== drained
     // A write of the drain alone may be a background job. If it is a save, a look ahead can await it.
-    if (hasSaved && habits.has('at-once') && (await findLaterSave()) === null) this.noteOverdue()
-    if (hasSaved && this.#holdsUnsaved) habits.add('stop')
+    if (hasSaved && hasDrainWritten && !hasSavedLater) this.noteOverdue()
+    if (hasSaved && this.#holdsUnsaved && (hasSavedLater || !habits.has('at-once'))) habits.add('stop')
     if (hasSaved && hasSavedWord()) habits.add('stop').add('partly')
     if (hasSaved) this.#holdsUnsaved = false
   }
@@ -279,7 +285,7 @@ export class Staying {
     this.#confirmed = []
     if (running.farewellMs === undefined) habits.savedAtMs = undefined
     if (habits.has('stop')) habits.add('memory')
-    habits.write(this.stateDir)
+    habits.write(this.changes.root)
     if (!isKept) this.noteStart()
     const memory = this.#describeMemory()
     if (memory !== this.#toldMemory) console.error(`${MEMORY_LINE}${memory}`)

@@ -23,17 +23,14 @@ export class UntriedRoutes {
   /** Counts a ledger's writes. Returns null if none of them is chosen. */
   choose(writes: { route: string; isSaved: boolean }[]): UntriedWrites | null {
     const keys: string[] = []
-    let isUnsaved = false
     for (const { route, isSaved } of writes) {
       const kind = isSaved ? 'saved' : 'unsaved'
       const own = `${kind} ${route}`
       const name = this.#counts.has(own) || this.#counts.size < ROUTES_MAX ? own : kind
       const count = (this.#counts.get(name) ?? 0) + 1
       this.#counts.set(name, count)
-      if (!CHOSEN[kind].includes(count)) continue
-      keys.push(hash('sha256', `${name} ${count}`).slice(0, 8))
-      isUnsaved ||= !isSaved
+      if (CHOSEN[kind].includes(count)) keys.push(`${kind}-${hash('sha256', `${name} ${count}`).slice(0, 8)}`)
     }
-    return keys.length === 0 ? null : { start: this.#start, isUnsaved, keys }
+    return keys.length === 0 ? null : { start: this.#start, keys }
   }
 }

@@ -22,22 +22,23 @@ export function findServerMemory(printed: string): ServerMemory | undefined {
 export interface UntriedWrites {
   /** The hash of the ledger that has started the server. */
   start: string
-  /** True if one of the writes has saved nothing at all. */
-  isUnsaved: boolean
-  /** Each stands for a route, and for how many such writes it has had. */
+  /** Each tells whether a write has saved anything, and stands for its route and for how many such writes that has had. */
   keys: string[]
 }
 
-const UNTRIED_LINE = '[adapter] Note: writes for a rehearsal: '
-const UNTRIED = /^([\da-f]{64}) (saved|unsaved)((?: [\da-f]{8})+)\n/
+export const isUnsavedKey = (key: string): boolean => key.startsWith('unsaved')
 
-export const formatUntried = ({ start, isUnsaved, keys }: UntriedWrites): string =>
-  `${UNTRIED_LINE}${start} ${isUnsaved ? 'unsaved' : 'saved'} ${keys.join(' ')}`
+/** The server prints there too, and may quote a user. But no user knows the hash of the ledger that is being executed. */
+const untriedLine = (ledger: string): string => `[adapter] Note: ledger ${ledger} has writes for a rehearsal: `
+const UNTRIED = /^([\da-f]{64})((?: (?:un)?saved-[\da-f]{8})+)\n/
 
-export function findUntried(printed: string): UntriedWrites | null {
-  const at = printed.lastIndexOf(UNTRIED_LINE)
-  const match = at < 0 ? null : UNTRIED.exec(printed.slice(at + UNTRIED_LINE.length))
+export const formatUntried = ({ start, keys }: UntriedWrites, ledger: string): string =>
+  `${untriedLine(ledger)}${start} ${keys.join(' ')}`
+
+export function findUntried(printed: string, ledger: string): UntriedWrites | null {
+  const [, rest = ''] = printed.split(untriedLine(ledger))
+  const match = UNTRIED.exec(rest)
   if (match === null) return null
-  const [, start = '', kind, keys = ''] = match
-  return { start, isUnsaved: kind === 'unsaved', keys: keys.trim().split(' ') }
+  const [, start = '', keys = ''] = match
+  return { start, keys: keys.trim().split(' ') }
 }

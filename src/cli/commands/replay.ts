@@ -11,7 +11,7 @@ import { isFile, makeDirs } from '../../base/util/files.ts'
 import { formatCount } from '../../base/util/format.ts'
 import { isWithin } from '../../base/util/is-within.ts'
 import { errorCodeOf } from '../../base/util/thrown.ts'
-import { loadConfig } from '../../config/index.ts'
+import { loadConfig, newScratchPath, removeAbandonedScratch } from '../../config/index.ts'
 import { adminPost, adminRequest, MAX_SEQ } from '../../operator/admin-api/index.ts'
 import type { AuditPeriod } from '../../operator/audit-files.ts'
 import type { LedgerSource } from '../debug/replay/ledgers.ts'
@@ -24,7 +24,7 @@ import { type RecoveryOption, recoveryOption } from '../operator/recovery-option
 import { type JsonOption, readNetworkId, requireContractDir, wholeNumber } from '../options.ts'
 import { requireOpenToOwner } from '../sudo/operator-files.ts'
 import { printable, printableLines, printLine, printNote, printValue } from '../terminal/output.ts'
-import { inWorkFolder } from '../work-folder.ts'
+import { inWorkFolder, useAndRemove } from '../work-folder.ts'
 import { printRecoveries, requireRecoveries } from './ledger-file.ts'
 
 interface ReplayCommandOptions extends JsonOption, RecoveryOption, IdentityOption {
@@ -162,6 +162,11 @@ async function runReplay(paths: [string, ...string[]], options: ReplayCommandOpt
     const config = await loadConfig(dir, { checkFiles: false })
     const wanted = { from, to, state, debug, rehearsesStop: options.rehearseStop }
     const replay = (workDir: string) => replayLedgers({ ...task, ...wanted, config, openSource, workDir })
+    if (options.rehearseStop) {
+      // Nobody would know of a copy that a kill has left under TMPDIR, which may also lie in memory.
+      await removeAbandonedScratch(dir)
+      return await useAndRemove(await makeKeptFolder(newScratchPath(dir, 'replay')), replay)
+    }
     return await (keep === undefined ? inWorkFolder('replay', replay) : replay(await makeKeptFolder(keep, dir)))
   })
   if (options.json) printValue(report)

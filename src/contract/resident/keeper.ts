@@ -26,8 +26,6 @@ import { asShutdown, DONE } from './supervised.ts'
  * apply, which discard a half-written state.
  */
 const SHUTDOWN_MS = 6000
-/** More than an adapter names. But its server prints there too. */
-const UNTRIED_MAX = 256
 const SAVE_DISCARDED =
   'the execution in which it had saved was discarded. The writes that it had saved only then are lost'
 
@@ -103,12 +101,12 @@ export class ProcessKeeper {
     return this.#kept === null ? null : this.#untried
   }
 
-  noteUntried({ logs }: ResidentProcess, seq: number): void {
-    const found = findUntried(logs[1].tail)
+  noteUntried({ logs }: ResidentProcess, { seq, lcl }: RunContext['execution']): void {
+    const found = findUntried(logs[1].tail, lcl)
     if (found === null) return
     const earlier = this.#untried?.start === found.start ? this.#untried : found
-    const keys = [...new Set([...earlier.keys, ...found.keys])].slice(-UNTRIED_MAX)
-    this.#untried = { start: found.start, isUnsaved: earlier.isUnsaved || found.isUnsaved, keys, seq }
+    const keys = [...new Set([...earlier.keys, ...found.keys])]
+    this.#untried = { start: found.start, keys, seq }
   }
 
   /** An adapter asks on stderr to have its copy of the state on the disk. The next process gets that. */
@@ -164,7 +162,8 @@ function describeRestart(kept: Kept | null, context: RunContext): string {
   if (execution.undone?.length) return 'a request had to be undone: `hp-p2p logs` has its error'
   if (kept !== null && kept.spec.programHash !== spec.programHash) return 'its program has changed'
   if (kept === null || !execution.continues) return 'an execution has failed, or its result was not agreed'
-  if (execution.renews) return 'a node has stopped, started, made a backup, approved a deploy or got another result'
+  if (execution.renews)
+    return 'a node has stopped, started, made a backup, approved a deploy, got another result or suspected unsaved writes'
   if (kept.period !== periodFor(context)) return 'all nodes restart it at midnight UTC'
   return 'its limits have changed, or a file of this machine that its sandbox shows or hides'
 }

@@ -57,7 +57,7 @@ export class ResidentInterface {
       supervisor.settleLogs(process.logs, exit)
       if (process.isAdapter) passAdapterLog(process, context)
       if (process.isAdapter) this.#keeper.noteMemory(process)
-      if (process.isAdapter) this.#keeper.noteUntried(process, context.execution.seq)
+      if (process.isAdapter) this.#keeper.noteUntried(process, context.execution)
       if (this.serverMemory !== 'none') context.tools.lostMemory.noteServing()
       this.#keeper.noteDiskRequest(process, spec)
       if (!last.isDone || supervisor.failure !== null || !shouldKeep(context)) await this.stop()

@@ -1,7 +1,8 @@
 /** A page has started the server, so only a copy can show what it saves when it is stopped. */
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
+import { isScratchPath } from '../../../src/config/index.ts'
 import { prepareAdapted } from '../../helpers/adapted.ts'
 import { Cluster } from '../../helpers/cluster.ts'
 import { skipFor } from '../../helpers/needs.ts'
@@ -31,14 +32,15 @@ require('http').createServer(({ url, headers }, response) => {
   response.end(notes += text)
 }).listen(3000)`
 
-async function open(nodes: number) {
+async function open(nodes: number, { stateBytes = 0, setup = '' } = {}) {
   const json = { adapter: 'http', binary: 'node', binargs: ['bin/app.js'] }
-  const { contract } = await prepareAdapted(json, { 'bin/app.js': APP })
+  const { contract } = await prepareAdapted(json, { 'bin/app.js': `${APP}\n${setup}` })
   const { binary, binargs, keys } = contract
   const config = { ...keys, binary, binargs, exectimeout: 300_000 }
   const cluster = await Cluster.create({ nodes, contract: 'counter', config })
   const dirs = Array.from({ length: nodes }, (_, index) => cluster.node(index).dir)
   for (const dir of dirs) await contract.install(dir)
+  if (stateBytes > 0) for (const dir of dirs) writeFileSync(join(dir, 'state/large'), Buffer.alloc(stateBytes))
   await cluster.startAll()
   let cookie = ''
   async function call(line: string): Promise<string> {
@@ -79,4 +81,29 @@ it('loses no write that had saved a part at once when a request crashes the serv
   expect(await call('POST /touch?pears')).toBe('200 applespears')
   expect(await call('POST /crash')).toMatch(/^502/)
   expect(readAll('state/notes')).toEqual(['applespears'])
+})
+
+it('rehearses on a state that is too large for a checkpoint, in a folder that the node cleans up', LONG, async () => {
+  const { cluster, call, readAll, awaitLog } = await open(1, { stateBytes: 33 * 1024 * 1024 })
+  expect([await call('GET /login'), await call('POST /drafts?one')]).toEqual(['200', '200 one'])
+  const listCopies = () =>
+    readdirSync(join(cluster.node(0).dir, 'hist'), { withFileTypes: true }).filter(
+      (entry) => entry.isDirectory() && isScratchPath(entry.name)
+    )
+  const copied = expect.poll(listCopies, { timeout: 240_000, interval: 10 }).toHaveLength(1)
+  await Promise.all([awaitLog('a copy of the adapted server'), copied])
+  expect(readAll('log/node.log').join()).toContain('had nothing left to save')
+  expect([await call('POST /drafts?two'), listCopies()]).toEqual(['200 onetwo', []])
+})
+
+it('has a timer of a minute awaited from its first write on, and then keeps the logins', LONG, async () => {
+  const setup = "setInterval(() => isDirty && fs.writeFileSync('notes', notes), 59_000)"
+  const { call, readAll, awaitLog } = await open(1, { setup })
+  expect([await call('GET /login'), await call('POST /notes?a')]).toEqual(['200', '200 a'])
+  await awaitLog('a copy of the adapted server')
+  expect(readAll('log/node.log').join()).toContain('had writes left to save')
+  await awaitLog('the adapted server was stopped in a ledger')
+  await call('GET /login')
+  expect([await call('POST /notes?b'), readAll('state/notes')]).toEqual(['200 ab', ['ab']])
+  expect(await call('POST /notes?c')).toBe('200 abc')
 })

@@ -2,7 +2,7 @@ import { pino } from 'pino'
 import { expect, it } from 'vitest'
 import { ServerRehearsals } from '../../../src/operator/server-rehearsals.ts'
 
-function open(verdicts: (boolean | undefined)[], { isConfined = true, connected = ['c'] } = {}) {
+function open(verdicts: (boolean | undefined)[], { isConfined = true, connected = ['c'], isKilled = false } = {}) {
   const calls: string[] = []
   const contract = { untriedWrites: null as object | null, sandbox: { active: isConfined } }
   const status = { contract, connectedValidators: connected }
@@ -15,23 +15,26 @@ function open(verdicts: (boolean | undefined)[], { isConfined = true, connected 
     chain: { agreed: { unl: ['a', 'b', 'c'], program: 'first' } },
     config: { dir: 'node', contract: { sandbox: { network: 'none' } } },
     engine: { status, saveServer, requestLedger: () => void calls.push('ledger') },
-    ledgers: { tip: () => ({ seq: 10 }), seqOf: async () => 3 },
+    ledgers: { tip: () => ({ seq: 100 }), seqOf: async () => 3 },
     log: pino({ level: 'silent' }),
     signal: new AbortController().signal
   }
   const rehearsals = new ServerRehearsals(node as never, async (words) => {
-    calls.push(words.slice(2, 6).join(' '))
+    calls.push(words.slice(2, 4).join(' '))
+    if (isKilled) contract.untriedWrites = null
     return { isOk: true, stdout: JSON.stringify({ savesOnStop: verdicts.shift() }), stderr: '' }
   })
+  let seq = 3
   async function write(key: string, more = {}): Promise<string[]> {
-    contract.untriedWrites = { start: 'hash', seq: 9, isUnsaved: true, keys: [key], ...more }
+    contract.untriedWrites = { start: 'hash', seq: ++seq, isUnsaved: true, keys: [`unsaved-${key}`], ...more }
+    await rehearsals.poll()
     await rehearsals.poll()
     return calls.splice(0)
   }
   return { write, node, status }
 }
 
-const REPLAY = '--from 3 --to 9'
+const REPLAY = '--from 3'
 
 it('restarts the server only if its copy has saved, and rehearses each key once for a program', async () => {
   const { write, node } = open([false, true, false])
@@ -42,13 +45,34 @@ it('restarts the server only if its copy has saved, and rehearses each key once 
 
 it('asks for the ledger that has the result first', async () => {
   const { write } = open([false])
-  expect([await write('one', { seq: 10 }), await write('one')]).toEqual([['ledger'], [REPLAY]])
+  expect([await write('one', { seq: 100 }), await write('one')]).toEqual([['ledger', 'ledger'], [REPLAY]])
 })
 
 it('restarts the real server once for an unsaved write if no copy gives a verdict', async () => {
   const { write } = open([])
-  expect(await write('one', { isUnsaved: false })).toEqual([REPLAY])
+  expect(await write('one', { isUnsaved: false, keys: ['saved-one'] })).toEqual([REPLAY])
   expect([await write('two'), await write('three')]).toEqual([[REPLAY, 'restart'], [REPLAY]])
+})
+
+it('restarts it too if an earlier copy gave a verdict, but only for an unsaved write that this did not cover', async () => {
+  const { write } = open([false])
+  expect(await write('one')).toEqual([REPLAY])
+  expect(await write('', { keys: ['unsaved-one', 'saved-two'] })).toEqual([REPLAY])
+  expect(await write('three')).toEqual([REPLAY, 'restart'])
+})
+
+it('rehearses a write again if the server was killed before its restart', async () => {
+  const { write } = open([true, true], { isKilled: true })
+  expect([await write('one'), await write('one', { start: 'next' })]).toEqual([[REPLAY], [REPLAY]])
+})
+
+it('rehearses a write again on the next server if its copy gave no verdict', async () => {
+  const { write } = open([undefined, true])
+  const saved = { isUnsaved: false, keys: ['saved-one'] }
+  expect([await write('', saved), await write('', { ...saved, start: 'next' })]).toEqual([
+    [REPLAY],
+    [REPLAY, 'restart']
+  ])
 })
 
 it('starts no copy outside a sandbox', async () => {

@@ -1,5 +1,5 @@
 /** Stops the adapted server of a replay, for a node that asks whether its own holds writes back (server-rehearsals.ts). */
-import { listStopHabits } from '../../../adapters/index.ts'
+import { listLateHabits } from '../../../adapters/index.ts'
 import { contractPaths } from '../../../config/index.ts'
 import type { Execution } from '../../../contract/index.ts'
 import type { ScratchNode } from '../scratch-node.ts'
@@ -18,6 +18,6 @@ export async function rehearseStop(
   const restart = { seq: seq + 1, timeMs: timeMs + 1, lcl, secret, unl, config, users: [], renews: true }
   const { status } = await node.execute(restart, signal)
   if (status !== 'ok') return undefined
-  const known = listStopHabits(contractPaths(node.config.dir).state)
-  return listStopHabits(node.state.stateDir).some((habit) => !known.includes(habit))
+  const known = listLateHabits(contractPaths(node.config.dir).state)
+  return listLateHabits(node.state.stateDir).some((habit) => !known.includes(habit))
 }
