@@ -89,12 +89,21 @@ async function replacePython(dir: string): Promise<void> {
   }
 }
 
+/** They expect a download to fail for a computed file of over 1 MiB that changes. Up to 7 MiB now come whole. */
+async function enlargeComputedFiles(dir: string): Promise<void> {
+  for (const file of ['test/libraries/harness.test.ts', 'test/fixtures/harness/files.py']) {
+    const code = await readFile(join(dir, file), 'utf8')
+    await writeFile(join(dir, file), code.replace('(1_100_000)', '(7_400_000)'))
+  }
+}
+
 /** Checks the release out, and puts today's libraries wherever its tests look for its own. */
 async function prepare(): Promise<string> {
   const dir = await makeTempDir()
   const paths = ['src', 'test', 'scripts', 'docs', 'templates', 'package.json', 'tsconfig.json']
   checkOut(commit, paths, dir, installPackages(commit))
   await replacePython(dir)
+  await enlargeComputedFiles(dir)
   await cp(join(PACKAGE_DIR, 'dist/sdk'), join(dir, 'dist/sdk'), { recursive: true })
   for (const file of ['hp_contract.py', 'hp_testing.py', 'hp_client.py', 'hp.go'])
     await cp(join(dir, 'dist/sdk', file), join(dir, 'src/sdk', file))
