@@ -6,18 +6,15 @@ import { request } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import Table from 'cli-table3'
 import { PACKAGE_DIR } from '../../dist/base/util/package.js'
 import { parseOptions, readCount } from '../options.ts'
+import { type Client, connectOnceStarted, START_MS } from './connect.ts'
 import { latencyOf } from './measures.ts'
 import { localAddressOf } from './rival/cluster.ts'
 import { createDevnet } from './rival/hp.ts'
 import { prepareProcess, readBuild } from './rival/series.ts'
-
-type Library = typeof import('../../dist/client/node.js')
-type Client = Awaited<ReturnType<Library['HotPocketClient']['connect']>>
 
 const USAGE = `usage: npm run bench attack -- --on refusals [options]
   --before DIR    another built copy, such as the last release
@@ -30,7 +27,6 @@ const KIB = 1024
 const SIZES = [8 * KIB, 8 * KIB, 8 * KIB, 256 * KIB]
 const MEMBER_PAUSE_MS = 50
 const QUIET_MS = 4000
-const START_MS = 120_000
 const PASSWORD = 'password'
 const CONTRACT = `import { Refusal, serve } from './hp-contract.mjs'
 const isMember = ({ text }) => text === '${PASSWORD}'
@@ -115,17 +111,6 @@ async function timeMember(member: Client, until: Promise<unknown>): Promise<stri
   return `${p50Ms.toFixed(0)} / ${p99Ms.toFixed(0)} ms`
 }
 
-async function connectMember(packageDir: string, url: string): Promise<Client> {
-  const { HotPocketClient }: Library = await import(pathToFileURL(join(packageDir, 'dist/client/node.js')).href)
-  for (const endMs = performance.now() + START_MS; ; await delay(250, undefined, { signal: interrupted })) {
-    try {
-      return await HotPocketClient.connect(url, { reconnect: false, sign: true })
-    } catch (error) {
-      if (performance.now() > endMs) throw error
-    }
-  }
-}
-
 const inMib = (bytes: number): string => `${(bytes / KIB / KIB).toFixed(1)} MiB`
 
 async function play(dir: string, { name, packageDir, hasGate }: (typeof contenders)[number]): Promise<string[]> {
@@ -144,7 +129,7 @@ async function play(dir: string, { name, packageDir, hasGate }: (typeof contende
   try {
     for (let node = 0; node < size; node++) network.start(node)
     const url = network.urlOf(0)
-    member = await connectMember(packageDir, url)
+    member = await connectOnceStarted(packageDir, url, interrupted)
     await member.request(PASSWORD, { timeoutMs: START_MS })
     const quiet = await timeMember(member, delay(QUIET_MS))
     const bytesBefore = await measureHistory('before.hpl')

@@ -6,18 +6,15 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { get, type IncomingMessage } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
-import { pathToFileURL } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import { PACKAGE_DIR } from '../../../dist/base/util/package.js'
 import { parseOptions, readCount } from '../../options.ts'
+import { type Client, connectOnceStarted, START_MS } from '../connect.ts'
 import type { Latency } from '../measures.ts'
 import { startCpuClock } from '../processes.ts'
 import { createDevnet } from '../rival/hp.ts'
 import { prepareProcess, readBuild } from '../rival/series.ts'
 
-type Library = typeof import('../../../dist/client/node.js')
-type Client = Awaited<ReturnType<Library['HotPocketClient']['connect']>>
 type Transfer = (signal: AbortSignal) => Promise<unknown>
 
 interface Figures {
@@ -43,7 +40,6 @@ function handle({ text, file }, { state, files }) {
 }
 serve(handle, { mayUpload: () => true })
 `
-const START_MS = 120_000
 const WARM_UP_BYTES = 5_000_000
 /** Small transfers are repeated up to these bounds, because the kernel counts CPU time in steps of 10 ms. */
 const REPEATS = { uploads: { bytes: 15e6, count: 20 }, downloads: { bytes: 100e6, count: 300 } }
@@ -65,17 +61,6 @@ const interrupted = prepareProcess()
 
 function readMib(pid: number, key: 'VmRSS' | 'VmHWM'): number {
   return Number(new RegExp(`${key}:\\s+(\\d+)`).exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024
-}
-
-async function connect(packageDir: string, url: string): Promise<Client> {
-  const { HotPocketClient }: Library = await import(pathToFileURL(join(packageDir, 'dist/client/node.js')).href)
-  for (const endMs = performance.now() + START_MS; ; await delay(250, undefined, { signal: interrupted })) {
-    try {
-      return await HotPocketClient.connect(url, { reconnect: false, sign: true })
-    } catch (error) {
-      if (performance.now() > endMs) throw error
-    }
-  }
 }
 
 async function fetchAll(link: string, size: number, signal: AbortSignal): Promise<void> {
@@ -149,7 +134,7 @@ async function* play(packageDir: string, size: number): AsyncGenerator<Row, void
     })
     return node.pid as number
   })
-  const client = await connect(packageDir, network.urlOf(0))
+  const client = await connectOnceStarted(packageDir, network.urlOf(0), interrupted)
   cleanUp.defer(() => client.close())
   await client.request('count', { timeoutMs: START_MS })
   const bystander = new Worker(new URL('bystander.ts', import.meta.url), { workerData: network.urlOf(0) })

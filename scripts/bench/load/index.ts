@@ -3,7 +3,8 @@ import { mkdtemp, realpath, rm } from 'node:fs/promises'
 import { cpus, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseOptions, readCount, refuse } from '../../options.ts'
-import { type Build, findBuild, startLoadNetwork, writeProject } from './network.ts'
+import { makeProject } from '../network.ts'
+import { type Build, findBuild, startLoadNetwork } from './network.ts'
 import { describeWait, type Result, SCENES } from './scenes.ts'
 import { Users } from './users.ts'
 
@@ -103,7 +104,8 @@ async function playTogether(builds: Build[], requestMs: number): Promise<string[
 
 const table = [lineOf(HEAD), `|${'---|'.repeat(HEAD.length)}`]
 try {
-  await writeProject(project)
+  // All builds run this copy's contract library, so that only their nodes differ.
+  await makeProject(project, new URL('contract.mjs', import.meta.url))
   const builds: Build[] = []
   for (const name of values.builds.split(',')) builds.push(await findBuild(name, workDir))
   for (const requestMs of times) {

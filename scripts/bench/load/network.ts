@@ -1,4 +1,4 @@
-import { copyFile, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { openNetwork } from '../../../dist/cli/devnet/network.js'
 import { parseConfigText, readConfigText, writeConfig } from '../../../dist/config/index.js'
@@ -30,15 +30,6 @@ export async function findBuild(name: string, workDir: string): Promise<Build> {
     return { name, main: buildRelease(release.commit, join(workDir, name)), wireVersion: release.wire }
   const { main, wireVersion } = name === 'this' ? OWN_BUILD : await loadBuild(name)
   return { name, main, wireVersion }
-}
-
-/** All builds run this copy's contract library, so that only their nodes differ. */
-export async function writeProject(dir: string): Promise<void> {
-  await mkdir(join(dir, 'bin'), { recursive: true })
-  await copyFile(new URL('contract.mjs', import.meta.url), join(dir, 'bin/contract.mjs'))
-  await copyFile(new URL('../../../dist/sdk/contract.js', import.meta.url), join(dir, 'bin/hp-contract.mjs'))
-  const description = { binary: 'node', binargs: ['bin/contract.mjs'], resident: true }
-  await writeFile(join(dir, 'contract.json'), JSON.stringify(description))
 }
 
 /** The nodes believe X-Forwarded-For. They limit no rate of connections, so that only their ledgers limit the load. */
