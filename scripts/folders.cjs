@@ -48,7 +48,7 @@ const layers = {
       system: 'Every call into the C library, what this platform can do, and the lock on a node directory',
       logs: 'Log formats and the log of commands; reads, follows and expires log files',
       leveldb: "Guards a LevelDB's files against deletion and truncation",
-      net: 'Outgoing TCP connections: directly, or through an HTTP proxy',
+      net: 'IP addresses, and outgoing TCP connections: directly, or through an HTTP proxy',
       compat: 'Recognises which release a contract library or an adapter is from',
       codec: 'Canonical protobuf, hashes and signing'
     }

@@ -11,9 +11,9 @@
 import type { MultiaddrResolver } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import type { PublicKey } from '../../base/model/index.ts'
+import { isPublicIp } from '../../base/net/ip.ts'
 import { orElse } from '../../base/util/thrown.ts'
 import { type DialAddress, ipOf, isLoopback, parseAddress } from './addresses.ts'
-import { isPublicIp } from './ip.ts'
 import { toPeerId } from './peer-id.ts'
 
 /** The peer that has named an address. */

@@ -9,11 +9,11 @@ import { peerIdFromString } from '@libp2p/peer-id'
 import { type Component, type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from 'pino'
 import type { PublicKey } from '../../base/model/index.ts'
+import { isLoopbackIp, isPublicIp } from '../../base/net/ip.ts'
 import { BoundedMap } from '../../base/util/collections/index.ts'
 import { NetworkError } from '../errors.ts'
 import { DEFAULT_LIMITS } from '../limits.ts'
 import type { TransportName } from '../types.ts'
-import { isLoopbackIp, isPublicIp } from './ip.ts'
 import { toPeerId, toPublicKey } from './peer-id.ts'
 
 /** How a node can be reached: a multiaddr without its last /p2p part, and the peer id that part named, if any. */

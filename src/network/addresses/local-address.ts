@@ -4,7 +4,7 @@
  */
 
 import { networkInterfaces } from 'node:os'
-import { plainIp } from './ip.ts'
+import { plainIp } from '../../base/net/ip.ts'
 
 let lastRead: string[] = []
 

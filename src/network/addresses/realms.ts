@@ -3,8 +3,8 @@
  * Lists of addresses get cut off, and a list that loses a whole realm is useless to the machines that have only that one.
  */
 
+import { isPublicIp } from '../../base/net/ip.ts'
 import { ipOf, isLoopback } from './addresses.ts'
-import { isPublicIp } from './ip.ts'
 
 /** `IPv4` and `IPv6` are the public internet. A name may stand for anything. */
 export type Realm = 'name' | 'IPv4' | 'IPv6' | 'private' | 'loopback'

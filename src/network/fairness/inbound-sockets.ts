@@ -8,9 +8,9 @@
  */
 
 import type { Socket } from 'node:net'
+import { plainIp } from '../../base/net/ip.ts'
 import { AcceptQueue } from '../../base/util/rates/accept-queue.ts'
 import { addressGroupOf } from '../../base/util/rates/address.ts'
-import { plainIp } from '../addresses/ip.ts'
 import type { Context } from '../context.ts'
 import type { Endpoint } from '../endpoint.ts'
 import type { SocketGate } from '../patches/listeners.ts'

@@ -5,10 +5,10 @@
 
 import type { Socket } from 'node:net'
 import type { Connection, Libp2p } from '@libp2p/interface'
+import { plainIp } from '../../base/net/ip.ts'
 import { isTunnel } from '../../base/net/proxy-tunnel.ts'
 import { internalsOf } from '../../base/util/internals.ts'
 import { needsRelay } from '../addresses/addresses.ts'
-import { plainIp } from '../addresses/ip.ts'
 
 /**
  * Fault: libp2p hides a connection's socket, and with it the local address and the IP address behind a dialled name.

@@ -4,9 +4,9 @@
  */
 
 import { networkInterfaces } from 'node:os'
+import { isPublicIp } from '../../base/net/ip.ts'
 import { backoffAfter } from '../../base/util/pause.ts'
 import { messageOf } from '../../base/util/thrown.ts'
-import { isPublicIp } from '../addresses/ip.ts'
 import type { Context } from '../context.ts'
 import type { Endpoint } from '../endpoint.ts'
 import type { PortMappingInfo } from '../types.ts'

@@ -9,10 +9,10 @@
 
 import { DialBack, DialBackResult } from '../../base/codec/pb/network.ts'
 import type { PublicKey } from '../../base/model/index.ts'
+import { isPublicIp } from '../../base/net/ip.ts'
 import { activeNow } from '../../base/util/active-clock.ts'
 import { backoffAfter } from '../../base/util/pause.ts'
 import { ipOf, needsRelay, parseAddress, withPeerId } from '../addresses/addresses.ts'
-import { isPublicIp } from '../addresses/ip.ts'
 import { ownAddresses } from '../addresses/local-address.ts'
 import { type Realm, realmOf } from '../addresses/realms.ts'
 import type { Context } from '../context.ts'

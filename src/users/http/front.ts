@@ -207,7 +207,7 @@ export class HttpFront {
     exchange.ending.throwIfAborted()
     this.#context.shares.countCall(exchange.address)
     if (isMisdirected(exchange.request, this.#options.serviceName)) throw new HttpError(421, 'misdirected', MISDIRECTED)
-    const foreign = this.#options.origins.findRefusal(exchange.request)
+    const foreign = this.#options.origins.findRefusal(exchange.request, exchange.path)
     if (foreign !== null) throw foreign
     if (!/^(100-continue)?$/i.test(exchange.header('expect') ?? ''))
       throw new HttpError(417, 'bad_request', 'the node supports only "Expect: 100-continue": leave the header out')

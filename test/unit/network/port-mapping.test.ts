@@ -1,6 +1,6 @@
 import { createSocket } from 'node:dgram'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { isPublicIp } from '../../../src/network/addresses/ip.ts'
+import { isPublicIp } from '../../../src/base/net/ip.ts'
 import { NatPmp } from '../../../src/network/reach/nat-pmp.ts'
 import { PortMapper, type PortMapperParts } from '../../../src/network/reach/port-mapping.ts'
 import { fakeParts, until } from './helpers.ts'

@@ -321,6 +321,28 @@ describe('web pages', () => {
     }
   )
 
+  it.each<readonly [boolean, object, string, string, string]>([
+    [false, {}, '192.168.1.5', '/admin', 'foreign.example:8080'],
+    [false, {}, '::ffff:10.0.0.5', '/', 'foreign.example'],
+    [false, {}, 'fd00::5', '/admin', 'foreign.example'],
+    [false, { origins: ['https://app.example'] }, '172.17.0.1', '/v1/read', 'foreign.example'],
+    [true, { origins: ['https://app.example'] }, '172.17.0.1', '/v1/read', 'app.example'],
+    [true, { origins: ['https://app.example'] }, '203.0.113.7', '/v1/read', 'node.example'],
+    [true, { proxies: ['10.0.0.0/8'] }, '10.0.0.5', '/', 'shop.example'],
+    [true, {}, '203.0.113.7', '/', 'shop.example'],
+    [true, {}, '192.168.1.5', '/v1/read', 'node.example'],
+    ...['192.168.1.2:8080', 'laptop', 'laptop.local:8080', 'nas.home.arpa', 'node.shop.svc', 'db.internal.'].map(
+      (host) => [true, {}, '192.168.1.5', '/', host] as const
+    )
+  ])(
+    'may name a node of a private network: %s with %j, from %s for %s at %s',
+    (isAllowed, settings, from, path, host) => {
+      const socket = Object.defineProperty(new Socket(), 'remoteAddress', { value: from })
+      const refusal = new Origins({ host: '::', ...settings }).findRefusal({ headers: { host }, socket }, path)
+      expect(refusal?.code).toBe(isAllowed ? undefined : 'foreign_host')
+    }
+  )
+
   it('may hide their origin only from their own node', async () => {
     const hidden = (site: string, Host: string) => ({
       ...ADD,
