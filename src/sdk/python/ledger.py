@@ -19,6 +19,7 @@ from .limits import Limits, Refusal
 from .lines import _Channel, _DescriptorLine
 from .marks import _Marks
 from .migration_sums import _find_moved_migration
+from .open_files import _open_files
 from .party import PartyLine
 from .party_record import _encode_record
 from .cache import _Cache
@@ -72,6 +73,7 @@ class Ledger:
         self._is_in_request = False
         self._on_ledger_failure: str | None = None  # For the test harness.
         self._draws = self._output_bytes = self._request_count = 0
+        self._undoes_own_files = "refusals" in facts
         # Is called when a request or job begins, and returns what hears if it fails. The test harness has its own.
         self._on_handler: Callable[[], Callable] | None = None
         self._on_refusal: Callable[[int, int, str], None] | None = None
@@ -269,6 +271,8 @@ class Ledger:
         self._jobs.end_request(refusal is None)
         self._file_disk.end_request(refusal is None)
         self._transaction.end_request(refusal is None)
+        if self._undoes_own_files:
+            _open_files.flush()
         if refusal is not None and self._on_refusal:
             self._on_refusal(self._request_count, self._draws, str(refusal))
         self._on_refusal = None

@@ -29,7 +29,7 @@ class _Marks:
         self.expects_ticks = self._fd is not None and not facts.get("allJobs")
         self._request: bytes | None = None
         self.is_watched = False
-        self._has_checkpoints = self._fd is not None and "refusals" in facts
+        self._has_checkpoints = "refusals" in facts
         self._noted_bytes = 0
         # By request, the refusals of this execution's earlier runs whose files the node has undone.
         self.notes: dict[int, tuple[int, str]] = {}
@@ -117,7 +117,7 @@ class _Marks:
 
     def _checkpoint(self, note: bytes) -> None:
         """The touch shows the node where this mark lies among the changes of files. Without a note, the request goes on."""
-        if self._has_checkpoints:
+        if self._has_checkpoints and self._fd is not None:
             try:
                 os.fchmod(self._fd, 0o600)
             except OSError:
