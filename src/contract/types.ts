@@ -154,7 +154,7 @@ export interface ExecutionOutcome {
   jobs?: JobReport
   /** Says what has exceeded its budget. An untimed execution may have succeeded all the same. */
   overrun?: string
-  /** The suspect is to be undone, with any `others`. `limitMs` is the time that all runs may take. */
+  /** The suspect is to be undone. Later `others` may have written in its place. `limitMs` is the time that all runs may take. */
   undo?: { note: string; limitMs: number; others?: UndoneRequest[] }
   /** The failure may come from what an earlier execution has left in a resident program. A new process would show it. */
   mayBeInherited?: boolean

@@ -128,7 +128,8 @@ describe('the node', () => {
   it.each(['late crash', 'late loop', 'poison'])('blames no later ledger for what is left behind: %s', async (word) => {
     const { run, runner } = await start('node', true)
     const lifecycle = { isDraining: false, signal: new AbortController().signal }
-    const parts = { runner, lifecycle, state: { expectWrites() {} }, stateRepair: { rollBack: async () => true } }
+    const state = { expectWrites() {}, scan: () => Promise.reject(new Error('no store')) }
+    const parts = { runner, lifecycle, state, stateRepair: { rollBack: async () => true } }
     // On a busy machine, the timer may fire within its own ledger.
     await expect.poll(async () => (await run(`${word}\n`)).status, { timeout: 30_000 }).toBe('ok')
     if (word !== 'poison') await delay(1000)

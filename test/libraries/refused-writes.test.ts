@@ -1,10 +1,11 @@
 // A refused request has no effect on files that its handler has written without the library.
 import { execFileSync } from 'node:child_process'
 import { cp, mkdir, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { pino } from 'pino'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { WIRE } from '../../src/base/model/wire.ts'
+import { Inotify } from '../../src/base/system/inotify.ts'
 import { PACKAGE_DIR } from '../../src/base/util/package.ts'
 import { ContractRunner, DEFAULT_LIMITS, type Execution } from '../../src/contract/index.ts'
 import { executeWithRetry } from '../../src/engine/replication/execution/retry-run.ts'
@@ -127,11 +128,12 @@ for (const language of ['node', 'python', 'go'] as const) {
       expect(await run('wait append', 'wait refuse', 'append wait', 'refuse')).toMatchObject({ runs: 1 })
     })
 
-    it('undoes writes into a folder that the same ledger has made, with one further run for all', async () => {
+    it('undoes writes into a folder that the same ledger has made, with one further run for all other refusals', async () => {
       const run = await start(language)
       const answers = ['[dir]', REFUSED, REFUSED, REFUSED, '[dir dir/c=n]']
-      expect(await run('mkdir', 'refuse', 'nest refuse', 'refuse', 'nest')).toMatchObject({ answers, runs: 2 })
+      expect(await run('mkdir', 'refuse', 'nest refuse', 'refuse', 'nest')).toMatchObject({ answers })
       expect(await run('nest', 'refuse')).toMatchObject({ runs: 1 })
+      expect(await run('rmtree mkdir', 'refuse', 'refuse', 'nest', 'refuse')).toMatchObject({ runs: 2 })
     })
 
     it('judges a request anew that was refused because of a write that is undone', async () => {
@@ -158,6 +160,17 @@ for (const language of ['node', 'python', 'go'] as const) {
   })
 }
 
+describe("a write in the buffer of Python's file", needsLanguage('python'), () => {
+  it('is undone with its request, and is kept if that succeeds', async () => {
+    const run = await start('python')
+    await run('append')
+    expect((await run('leak refuse', 'list')).answers).toEqual([REFUSED, '[a=x]'])
+    expect((await run('buffer refuse', 'buffer', 'flush')).answers.at(-1)).toBe('[a=xb]')
+    expect(await run('buffer', 'refuse', 'flush')).toMatchObject({ runs: 1 })
+    expect((await run('buffer', 'buffer refuse', 'flush')).answers.at(-1)).toBe('[a=xbbb]')
+  })
+})
+
 describe('the node', () => {
   it('keeps the files of a refused request while nodes of 0.13 may run beside it', async () => {
     const run = await start('node', true, WIRE.refusedWrites - 1)
@@ -179,5 +192,35 @@ describe('the node', () => {
     await run('append mkdir')
     expect((await run('nest refuse', 'patch refuse', 'list')).answers).toEqual([REFUSED, REFUSED, '[a=x dir]'])
     expect(await run('stores', 'look refuse')).toMatchObject({ runs: 1 })
+  })
+
+  it('gives the same answers without inotify, where a refusal came from a write that is undone', async () => {
+    vi.stubEnv('HP_P2P_PORTABLE', '1')
+    onTestFinished(() => void vi.unstubAllEnvs())
+    const run = await start('node')
+    const { answers } = await run('refuse', 'refuse', 'create refuse', 'create', 'refuse')
+    expect(answers).toEqual([REFUSED, REFUSED, REFUSED, '[a=new]', REFUSED])
+    expect(await run('append', 'refuse', 'look refuse', 'refuse', 'refuse')).toMatchObject({ runs: 2 })
+  })
+
+  it('judges a request anew that was refused because of a write into a new folder', async () => {
+    const run = await start('node')
+    const { answers } = await run('mkdir', 'claim refuse', 'claim')
+    expect(answers).toEqual(['[dir]', REFUSED, '[dir dir/c=new]'])
+  })
+
+  it('follows a folder that is renamed, and does not look through the others again', async () => {
+    const run = await start('node')
+    await run('mkdir nest')
+    await run('away')
+    expect(await run('outside refuse')).toMatchObject({ runs: 1 })
+    await run('mkdir nest')
+    const add = vi.spyOn(Inotify.prototype, 'add')
+    onTestFinished(() => add.mockRestore())
+    await run('shift')
+    add.mockClear()
+    await run('list')
+    expect(add.mock.calls.map(([path]) => basename(path))).toEqual(['moved'])
+    expect(await run('follow refuse')).toMatchObject({ runs: 2 })
   })
 })

@@ -96,8 +96,8 @@ export class ScratchNode {
     signal.addEventListener('abort', kill)
     runner.setLimits({ ...contractLimits(config, execution.config ?? config.consensus), ...limits })
     const continues = this.#leftRoot === state.committedRoot
-    const rollBack = () => state.rollback().then(() => !signal.aborted)
-    const outcome = await executeUndoing((each) => runner.execute(each), rollBack, {
+    const undoState = { rollBack: () => state.rollback().then(() => !signal.aborted), scan: () => state.scan() }
+    const outcome = await executeUndoing((each) => runner.execute(each), undoState, {
       continues,
       isUntimed: true,
       ...(this.program && { program: this.program }),

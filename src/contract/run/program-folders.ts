@@ -4,7 +4,7 @@
  */
 
 import fs from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import type { Logger } from 'pino'
 import { IN, Inotify } from '../../base/system/inotify.ts'
 import { usesLinux } from '../../base/system/platform.ts'
@@ -41,6 +41,7 @@ export class ProgramFolders {
   /** True if the watches may no longer fit the folders. */
   #isStale = true
   readonly #newFolders = new Set<string>()
+  readonly #movedFolders = new Set<string>()
   /** The entries of `state/` that have existed since the watches began. Only two kinds matter, so that this stays small. */
   readonly #seen = { database: false, other: false }
   /** The stat data before the execution, if there are no watches. */
@@ -76,7 +77,7 @@ export class ProgramFolders {
       if (!isOwnEntry(entry)) return
       this.#noteEntry(entry)
       if (mask & IN.ISDIR && mask & (IN.CREATE | IN.MOVED_TO)) this.#newFolders.add(path)
-      if (mask & IN.ISDIR && mask & IN.MOVED_FROM) this.#isStale = true
+      if (mask & IN.ISDIR && mask & IN.MOVED_FROM) this.#movedFolders.add(path)
       listener?.onChange(path, entry, mask)
     })
     if (!isComplete) this.#isStale = true
@@ -116,6 +117,7 @@ export class ProgramFolders {
     this.#inotify ??= new Inotify(null)
     this.#inode = inode
     this.#isStale = false
+    this.#unwatchMoved(this.#inotify)
     for (const folder of this.#newFolders) {
       const place = join(this.#dir, folder)
       if (!orElse(() => fs.lstatSync(place).isDirectory(), false)) continue
@@ -129,6 +131,19 @@ export class ProgramFolders {
     }
     this.#newFolders.clear()
     return this.#inotify
+  }
+
+  /** A watch follows its folder, even out of the state. Where that has arrived within the state, it counts as new. */
+  #unwatchMoved(inotify: Inotify): void {
+    if (this.#movedFolders.size === 0) return
+    const hasMoved = (path: string): boolean =>
+      path !== '.' && (this.#movedFolders.has(path) || hasMoved(dirname(path)))
+    for (const [id, path] of this.#paths) {
+      if (!hasMoved(path)) continue
+      inotify.remove(id)
+      this.#paths.delete(id)
+    }
+    this.#movedFolders.clear()
   }
 
   #noteEntry(name: string): void {

@@ -6,7 +6,7 @@
  * is another kind of event. What lies between the two is that request's, whichever runtime or child process did it.
  *
  * The queue is read once, after the run. So the finding depends on the program's calls, and not on this node's timing.
- * Where events are missing, a refusal counts as one that has written. That costs a second run, and changes no data.
+ * Where events are missing, a refusal counts as one that may have written, and further runs find out (undo.ts).
  */
 
 import type { Logger } from 'pino'
@@ -37,7 +37,7 @@ export class RefusalWatch {
   }
 
   /**
-   * Returns the refusals that the next run must repeat without their handlers, in their order. They end with the first
+   * Returns the refusals that have written or may have, in their order. They end with the first
    * that is known to have written, because later requests may have seen that write.
    */
   findWriters<Point extends Checkpoint>(points: readonly Point[]): Point[] {

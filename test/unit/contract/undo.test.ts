@@ -20,7 +20,8 @@ const undoing = (index: number, more: Partial<ExecutionOutcome> = {}): Execution
 async function run(outcomes: ExecutionOutcome[], more: Partial<Execution> = {}, canRollBack = true) {
   const runs: Execution[] = []
   const execute = async (execution: Execution) => outcomes[runs.push(execution) - 1] as ExecutionOutcome
-  return { outcome: await executeUndoing(execute, async () => canRollBack, { ...EXECUTION, ...more }), runs }
+  const state = { rollBack: async () => canRollBack, scan: async () => ({ root: '' }) }
+  return { outcome: await executeUndoing(execute, state, { ...EXECUTION, ...more }), runs }
 }
 
 describe('a request that the program asks to have undone', () => {

@@ -12,7 +12,7 @@ import type { StateRepair } from './state-repair.ts'
 
 interface Parts {
   runner: Pick<ContractRunner, 'execute'>
-  state: Pick<StateStore, 'expectWrites'>
+  state: Pick<StateStore, 'expectWrites' | 'scan'>
   stateRepair: Pick<StateRepair, 'rollBack'>
   lifecycle: Pick<Lifecycle, 'isDraining' | 'signal'>
 }
@@ -30,7 +30,7 @@ export async function executeWithRetry(parts: Parts, execution: Execution): Prom
     state.expectWrites()
     return runner.execute(each)
   }
-  const execute = (first: Execution) => executeUndoing(runOnce, rollBack, first)
+  const execute = (first: Execution) => executeUndoing(runOnce, { rollBack, scan: () => state.scan() }, first)
   try {
     const outcome = await execute(execution)
     const isSignalled = outcome.signal === 'SIGKILL' || outcome.signal === 'SIGTERM'
