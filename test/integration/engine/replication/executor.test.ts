@@ -272,6 +272,38 @@ describe('an execution that was late for the party line', () => {
   })
 })
 
+it('a node whose second run after a party line differs too keeps copying, and answers each ledger once', async () => {
+  let hasState = false
+  const rig: Rig = new Rig({
+    async copyState(root) {
+      if (hasState) rig.committed = root
+      return hasState
+    }
+  })
+  onTestFinished(() => rig.lifecycle.stop())
+  const outcome = {
+    status: 'failed',
+    reason: 'exit code 1',
+    durationMs: 0,
+    party: { isLate: true }
+  } as ExecutionOutcome
+  const execute = vi.spyOn(rig.options.runner, 'execute').mockResolvedValueOnce(outcome).mockResolvedValueOnce(outcome)
+  const ask = vi.spyOn(CoordinatedRestart.prototype, 'ask')
+  onTestFinished(() => ask.mockRestore())
+  await vi.waitFor(() => expect(execute).toHaveBeenCalled(), { timeout: 20_000 })
+  rig.closeTo(5)
+  await vi.waitFor(() => expect(rig.executor.diverged).not.toBeNull(), { timeout: 20_000 })
+  const scrubbed = rig.executor.betweenLedgers(
+    async () => expect(rig.executor.diverged).toBeNull(),
+    rig.lifecycle.signal
+  )
+  hasState = true
+  await Promise.all([scrubbed, rig.waitUntilIdle()])
+  expect(execute.mock.calls.map(([{ seq }]) => seq)).toEqual([1, 1, 5])
+  expect(ask.mock.calls).toEqual([[1]])
+  expect([...rig.settled, ...rig.late].map(({ ledger }) => ledger.header.seq)).toEqual([1, 2, 3, 4])
+})
+
 describe('the first failure after a restart', () => {
   /** Ledger 1 was executed before the restart. Each later one runs now, and the last of them fails. */
   async function failAt(seq: number) {
@@ -314,6 +346,21 @@ describe('silent damage to the state', () => {
     await rig.waitUntilIdle()
     expect(rig.damagedFile).toBeNull()
     await rig.lifecycle.stop()
+  })
+
+  it('does not hide that an early answer may be false', async () => {
+    const errors: string[] = []
+    const log = { ...pino({ level: 'silent' }), error: (words: string) => errors.push(words) } as never
+    const rig = new Rig({ log })
+    onTestFinished(() => rig.lifecycle.stop())
+    vi.spyOn(rig.options.state, 'repair').mockResolvedValue(false)
+    await rig.waitUntilIdle()
+    rig.executor.resultCertain(1, ledgerOf(2).header.result as ExecutionResult)
+    rig.damagedFile = 'db'
+    rig.close(2, { agreed: { stateRoot: hashOf(77) } })
+    await rig.waitUntilIdle()
+    expect(rig.copied).toEqual([hashOf(77)])
+    expect(errors).toContainEqual(expect.stringContaining('the answers of ledger 1 may be false'))
   })
 
   it('is not looked for while the results agree', async () => {
