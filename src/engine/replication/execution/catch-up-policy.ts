@@ -4,7 +4,7 @@
  * and after each one it asks a single question: would the rest take longer than another turn? If so, it tries a copy.
  *
  *     replay for a turn ── the rest is short ──▶ the next turn
- *                       ── the rest is long ───▶ wait for missed ledgers ──▶ copy ──▶ the next turn, twice as long
+ *                       ── the rest is long ───▶ wait for missed ledgers ──▶ copy ──▶ the next turn, often twice as long
  *
  * A node that has just started asks before its first turn, by a guess. Once it has caught up, turns are short again.
  * A node that lacks the agreed state has no choice, and copies until it has one.
@@ -23,8 +23,14 @@
  *     A start is no slow replay      The program starts in 20 s                28    never     never
  *     A copy costs a start           The program starts in a minute           162    never     never
  *     A copy doubles the turn        The program keeps up only after 9 s       41    never        27
- *     Up to 16 s                     It never keeps up (largest lag)           11      857         8
+ *     Up to 16 s                     It never keeps up (largest lag)           11      404         8
+ *     Then turns are short again     The same (mean lag)                        3        6         5
+ *     Until the next warm-up         The load falls after ten minutes         852    never       626
+ *     Any gain may be a help         Too slow, 30 s a copy (largest lag)       70       94        60
  *     Further if it has not helped   No copy ever ends                        121    never     never
+ *     Up to 32 times its cost        An hour away, 20 minutes of refusals    1309     2147      1204
+ *     Up to 2 minutes after a guess  An hour away, the first copy stalls      456      694       493
+ *     No gain ends the turn          20 minutes away, a stall (mean lag)        1     1522      3600
  *     No gain halves the turn        It only holds its lag (largest lag)        1       35         1
  *
  * Three rules outside this file give CPU time to a node that is behind (lag.ts):
@@ -42,8 +48,14 @@ import { USUAL_BACKLOG } from '../../api/status.ts'
 export const POLICY = {
   /** The shortest turn. It is also the longest wait for a missed ledger, and the pause before a failed step is repeated. */
   turnMs: 2000,
-  /** Copies that help double the turn up to this. It bounds the lag of a node that can follow only by copies. */
-  turnMostMs: 16_000,
+  /** Copies that help double the turn up to this, so that a program can warm up. Then turns are short again. */
+  warmUpMs: 16_000,
+  /** The warm-up is repeated after this many copies, because the load may have fallen. */
+  warmUpEvery: 64,
+  /** A turn without any gain ends after this long. */
+  patienceMs: 120_000,
+  /** Failed tries lengthen the turn up to this multiple of their cost. A node at 95 % load then still gains. */
+  triesApart: 32,
   /** What an input is guessed to take before the program has run. */
   inputMs: 20,
   /** A network is often this many ledgers ahead of a node. */
@@ -69,6 +81,8 @@ export interface State {
   readonly turn: Turn
   /** The slowest ledger since the last try. It may have started the program, as a copy would again. */
   readonly startMs: number
+  /** The copies that have helped since the node last kept up. */
+  readonly copies: number
   /** Missed ledgers are awaited until then. */
   readonly fetchUntilMs: number
   readonly retryAtMs: number
@@ -98,7 +112,7 @@ export type Action = { type: 'execute' } | { type: 'wait' } | { type: 'copy'; re
 
 export function startAt(nowMs: number): State {
   const turn = { size: 0, lastsMs: POLICY.turnMs, ledgers: 1, ms: POLICY.inputMs }
-  return { isStarting: true, turn, startMs: 0, fetchUntilMs: nowMs + POLICY.turnMs, retryAtMs: 0 }
+  return { isStarting: true, turn, startMs: 0, copies: 0, fetchUntilMs: nowMs + POLICY.turnMs, retryAtMs: 0 }
 }
 
 export function decide(state: State, { nowMs, size, missing }: Facts, lacksState: boolean): Action {
@@ -106,7 +120,7 @@ export function decide(state: State, { nowMs, size, missing }: Facts, lacksState
   if (nowMs < state.retryAtMs) return { type: 'wait' }
   if (lacksState) return { type: 'copy', replayMs: Number.POSITIVE_INFINITY }
   const replayMs = (size * turn.ms) / turn.ledgers
-  const isLong = size > USUAL_BACKLOG && isOver(state) && replayMs > turn.lastsMs + state.startMs
+  const isLong = size > USUAL_BACKLOG && isOver(state, size) && replayMs > turn.lastsMs + state.startMs
   // A state that is copied before the missed ledgers is stale, and a program that starts before them is ended again.
   const awaitsLedgers = isLong ? missing > POLICY.fewLedgers : isStarting && missing > USUAL_BACKLOG
   if (awaitsLedgers && nowMs < state.fetchUntilMs) return { type: 'wait' }
@@ -140,23 +154,33 @@ export function step(state: State, event: Event, facts: Facts): State {
       return { ...state, fetchUntilMs, turn: { ...turn, ledgers: turn.ledgers + 1, ms: turn.ms + guessMs } }
     }
     case 'executed':
-      if (size <= USUAL_BACKLOG && !facts.isBehind) return beginAnew(state, POLICY.turnMs, size)
+      if (size <= USUAL_BACKLOG && !facts.isBehind) return beginAnew({ ...state, copies: 0 }, POLICY.turnMs, size)
       return spend(state, event.tookMs, size)
     case 'blocked':
       return { ...spend(state, POLICY.turnMs, size), retryAtMs: nowMs + POLICY.turnMs }
     case 'tried': {
       // A copy that leaves more than half of the backlog would be followed by such copies for ever.
-      const hasHelped = size <= event.sizeBefore / 2
-      if (hasHelped) return beginAnew(state, Math.min(2 * state.turn.lastsMs, POLICY.turnMostMs), size)
-      return beginAnew(state, 2 * Math.max(state.turn.lastsMs, event.costMs), size)
+      // Where the replay has gained nothing, they are the better way.
+      const isOnlyWay = !state.isStarting && event.sizeBefore >= state.turn.size
+      const hasHelped = isOnlyWay ? size < event.sizeBefore : size <= event.sizeBefore / 2
+      if (!hasHelped) return beginAnew(state, turnAfterFailure(state, event.costMs), size)
+      const copies = state.copies + 1
+      const doubledMs = POLICY.turnMs * 2 ** (copies % POLICY.warmUpEvery)
+      return beginAnew({ ...state, copies }, doubledMs > POLICY.warmUpMs ? POLICY.turnMs : doubledMs, size)
     }
     case 'repair-failed':
       return { ...state, retryAtMs: nowMs + POLICY.turnMs }
   }
 }
 
-function isOver({ isStarting, turn }: State): boolean {
-  return isStarting || turn.ms >= turn.lastsMs
+function isOver({ isStarting, turn }: State, size: number): boolean {
+  return isStarting || turn.ms >= turn.lastsMs || (turn.ms >= POLICY.patienceMs && size >= turn.size)
+}
+
+function turnAfterFailure({ isStarting, turn, startMs }: State, costMs: number): number {
+  // The first try has only lost against a guess.
+  const apartMs = isStarting ? 0 : POLICY.triesApart * (costMs + startMs)
+  return Math.min(2 * Math.max(turn.lastsMs, costMs), Math.max(POLICY.patienceMs, apartMs))
 }
 
 function beginTurn(state: State, lastsMs: number, size: number): State {
@@ -170,9 +194,9 @@ function beginAnew(state: State, lastsMs: number, size: number): State {
 /** Adds a ledger's time to the turn, or to the next one if this one is over. */
 function spend(state: State, tookMs: number, size: number): State {
   const { turn } = state
-  if (isOver(state)) {
+  if (isOver(state, size)) {
     // A node that only holds its lag would otherwise never try again after a failure.
-    const isStalled = size >= turn.size && turn.lastsMs > POLICY.turnMostMs
+    const isStalled = size >= turn.size && turn.lastsMs > POLICY.warmUpMs
     const lastsMs = isStalled ? turn.lastsMs / 2 : turn.lastsMs
     return spend(beginTurn(state, lastsMs, size), tookMs, size)
   }

@@ -10,11 +10,17 @@ export interface Scene {
   /** The time to fetch one missed ledger. */
   fetchMs: number
   /** What a ledger takes, by the count of those that the program has run before. Each try of a copy ends the program. */
-  executionMs(count: number): number
+  executionMs(count: number, nowMs: number): number
   /** What a copy takes that skips so many ledgers, or null if no peer has a state. */
   copyMs(ledgers: number, nowMs: number): number | null
   /** A peer always claims this many ledgers more than there are. */
   lie?: number
+}
+
+export interface Figures {
+  caughtUpMs: number
+  lagMs: number
+  meanLagMs: number
 }
 
 const POLL_MS = 50
@@ -23,12 +29,12 @@ const YOUNG_MS = { unknown: 1000, slow: 6000 }
 
 /**
  * Returns when the node has executed the newest ledger within a period, which is infinite if that is not before `forMs`,
- * and its largest lag in the second half of that time.
+ * and its largest and its mean lag in the second half of that time.
  */
-export function play(policy: Policy, scene: Scene, forMs: number): { caughtUpMs: number; lagMs: number } {
+export function play(policy: Policy, scene: Scene, forMs: number): Figures {
   const { periodMs, missed, inputs, fetchMs, lie = 0 } = scene
   let state = policy.startAt(0)
-  let [nowMs, fetched, done, count, lagMs] = [0, 0, 0, 0, 0]
+  let [nowMs, fetched, done, count, lagMs, meanLagMs] = [0, 0, 0, 0, 0, 0]
   const closed = () => missed + Math.floor(nowMs / periodMs)
   const facts = () => ({ nowMs, size: fetched - done, missing: closed() + lie - fetched, isBehind: true })
   const pass = (ms: number): void => {
@@ -37,7 +43,10 @@ export function play(policy: Policy, scene: Scene, forMs: number): { caughtUpMs:
       fetched++
       state = policy.step(state, { type: 'arrived', inputs, intervalMs: periodMs }, facts())
     }
-    if (nowMs > forMs / 2) lagMs = Math.max(lagMs, (closed() - done) * periodMs)
+    if (nowMs <= forMs / 2) return
+    const behindMs = (closed() - done) * periodMs
+    lagMs = Math.max(lagMs, behindMs)
+    meanLagMs += (behindMs * ms) / (forMs / 2)
   }
   const tryCopy = (replayMs: number): void => {
     const [sizeBefore, startMs] = [fetched - done, nowMs]
@@ -61,11 +70,11 @@ export function play(policy: Policy, scene: Scene, forMs: number): { caughtUpMs:
     if (action?.type === 'copy') tryCopy(action.replayMs)
     else if (action?.type !== 'execute') pass(POLL_MS)
     else {
-      const tookMs = scene.executionMs(count++)
+      const tookMs = scene.executionMs(count++, nowMs)
       pass(tookMs)
       state = policy.step(state, { type: 'executed', tookMs }, facts())
-      if (++done === closed() && tookMs < periodMs) return { caughtUpMs: nowMs, lagMs }
+      if (++done === closed() && tookMs < periodMs) return { caughtUpMs: nowMs, lagMs, meanLagMs }
     }
   }
-  return { caughtUpMs: Number.POSITIVE_INFINITY, lagMs }
+  return { caughtUpMs: Number.POSITIVE_INFINITY, lagMs, meanLagMs }
 }

@@ -5,7 +5,7 @@ import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { USUAL_BACKLOG } from '../../../../src/engine/api/status.ts'
 import * as policy from '../../../../src/engine/replication/execution/catch-up-policy.ts'
-import { type Policy, play, type Scene } from './catch-up-model.ts'
+import { type Figures, type Policy, play, type Scene } from './catch-up-model.ts'
 
 const PAGE = readFileSync(
   new URL('../../../../src/engine/replication/execution/catch-up-policy.ts', import.meta.url),
@@ -40,15 +40,15 @@ const SMALL: Scene = {
   copyMs: () => 300
 }
 
-const RULES: { rule: string; change: [from: string, to: string]; scene: Scene; judgesLag?: true }[] = [
+const RULES: { rule: string; change: [from: string, to: string]; scene: Scene; figure?: keyof Figures }[] = [
   {
     rule: 'Copy if the rest is long',
-    change: ['size > USUAL_BACKLOG && isOver(state)', 'false'],
+    change: ['size > USUAL_BACKLOG && isOver(state, size)', 'false'],
     scene: SMALL
   },
   {
     rule: 'Guess before the first turn',
-    change: ['isOver(state) && replayMs', '!isStarting && isOver(state) && replayMs'],
+    change: ['&& replayMs >', '&& !isStarting && replayMs >'],
     scene: { ...SMALL, executionMs: program(3000, 200) }
   },
   {
@@ -83,35 +83,82 @@ const RULES: { rule: string; change: [from: string, to: string]; scene: Scene; j
   },
   {
     rule: 'A copy doubles the turn',
-    change: ['Math.min(2 * state.turn.lastsMs, POLICY.turnMostMs)', 'state.turn.lastsMs'],
+    change: ['doubledMs > POLICY.warmUpMs', 'true'],
     scene: { ...SMALL, executionMs: (count) => (count < 10 ? 900 : 300) }
   },
   {
     rule: 'Up to 16 s',
-    change: ['Math.min(2 * state.turn.lastsMs, POLICY.turnMostMs)', '2 * state.turn.lastsMs'],
+    change: ['doubledMs > POLICY.warmUpMs', 'false'],
     scene: { ...SMALL, executionMs: () => 900 },
-    judgesLag: true
+    figure: 'lagMs'
+  },
+  {
+    rule: 'Then turns are short again',
+    change: ['? POLICY.turnMs : doubledMs', '? POLICY.warmUpMs : doubledMs'],
+    scene: { ...SMALL, executionMs: () => 900 },
+    figure: 'meanLagMs'
+  },
+  {
+    rule: 'Until the next warm-up',
+    change: ['copies % POLICY.warmUpEvery', 'copies'],
+    scene: { ...SMALL, executionMs: (count, nowMs) => (count < 10 || nowMs < 600_000 ? 900 : 300) }
+  },
+  {
+    rule: 'Any gain may be a help',
+    change: ['isOnlyWay ?', 'false ?'],
+    scene: { ...SMALL, executionMs: () => 900, copyMs: () => 30_000 },
+    figure: 'lagMs'
   },
   {
     rule: 'Further if it has not helped',
-    change: ['size <= event.sizeBefore / 2', 'true'],
+    change: ['!hasHelped', 'false'],
     scene: { ...SMALL, executionMs: program(3000, 300), copyMs: () => 600_000 }
   },
   {
+    rule: 'Up to 32 times its cost',
+    change: ['POLICY.triesApart * (costMs + startMs)', 'Infinity'],
+    scene: { ...SMALL, missed: 9000, copyMs: (_, nowMs) => (nowMs < 1_200_000 ? null : 300) }
+  },
+  {
+    rule: 'Up to 2 minutes after a guess',
+    change: ['isStarting ? 0 :', 'false ? 0 :'],
+    scene: {
+      ...SMALL,
+      missed: 9000,
+      inputs: 1,
+      fetchMs: 1,
+      executionMs: () => 360,
+      copyMs: (ledgers, nowMs) => (nowMs < 20_000 ? 600_000 : 20 * ledgers)
+    }
+  },
+  {
+    rule: 'No gain ends the turn',
+    change: ['turn.ms >= POLICY.patienceMs', 'false'],
+    scene: {
+      ...SMALL,
+      missed: 3000,
+      fetchMs: 1,
+      inputs: 1,
+      executionMs: () => 400,
+      copyMs: (_, nowMs) => (nowMs < 400_000 ? HOUR_MS * 10 : 300)
+    },
+    figure: 'meanLagMs'
+  },
+  {
     rule: 'No gain halves the turn',
-    change: ['size >= turn.size', 'false'],
+    change: ['isStalled ?', 'false ?'],
     scene: { ...SMALL, executionMs: () => 400, copyMs: (_, nowMs) => (nowMs < 10_000 ? 600_000 : 300) },
-    judgesLag: true
+    figure: 'lagMs'
   }
 ]
 
 const secondsOf = (ms: number): string => (Number.isFinite(ms) ? String(Math.round(ms / 1000)) : 'never')
 
-it.for(RULES)('the rule "$rule" earns its place', async ({ rule, change, scene, judgesLag }) => {
-  const figureOf = (each: Policy) => play(each, scene, HOUR_MS)[judgesLag ? 'lagMs' : 'caughtUpMs']
+it.for(RULES)('the rule "$rule" earns its place', async ({ rule, change, scene, figure = 'caughtUpMs' }) => {
+  const figureOf = (each: Policy) => play(each, scene, HOUR_MS)[figure]
   const [own, without, baseline] = [figureOf(policy), figureOf(await withChange(...change)), figureOf(BASELINE)]
   const figures = [own, without, baseline].map(secondsOf)
-  expect(without).toBeGreaterThan(1.3 * own)
+  expect.soft(without).toBeGreaterThan(1.3 * own)
   const row = PAGE.split('\n').find((line) => line.startsWith(` *     ${rule}  `))
   expect(row?.split(/ +/).slice(-3)).toEqual(figures)
 })
