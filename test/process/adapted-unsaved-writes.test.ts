@@ -212,6 +212,13 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
     expect(fileOf('data')).toBe('/one')
   })
 
+  it('saves before it is restarted for holding too much, and that is reported', async () => {
+    const fill = "if (url === '/one') fs.writeFileSync('/tmp/large', Buffer.alloc(14 << 20))"
+    const { ask, node } = await open(ON_SIGTERM, fill, {}, { sandboxtmpbytes: 16 << 20 })
+    expect(await ask('GET /', 'POST /one', 'GET /')).toBe('200 /one')
+    expect(node.runner.lostMemory).toContain('three quarters')
+  })
+
   it('leaves no half-written file when its shutdown does not end', async () => {
     const setup = "process.on('SIGTERM', () => { fs.writeFileSync('data', 'half'); for (;;); })"
     const { ask, send, fileOf } = await open(setup, 'save()', { adapteroptions: { timeout: 2 } }, { exectimeout: 8000 })

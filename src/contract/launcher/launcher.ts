@@ -135,12 +135,12 @@ export class Launcher {
     // The memory of a waiting interpreter is the next execution's own. The group was measured before its start.
     if (!this.#lastOrder?.isAhead && group?.isBurdened(spec.limits))
       return 'earlier executions have left memory in the control group'
-    const path = this.#findChangedPath()
+    const path = this.#launch?.layout.host.findChange(this.#systemAgeMs) ?? null
     return path === null ? null : `${path} has changed`
   }
 
-  #findChangedPath(): string | null {
-    return this.#launch?.layout.host.findChange(this.#options.spec.view?.isReadOnly ? READ_SYSTEM_AGE_MS : 0) ?? null
+  get #systemAgeMs(): number {
+    return this.#options.spec.view?.isReadOnly ? READ_SYSTEM_AGE_MS : 0
   }
 
   /** Starts the interpreter for an execution like the last one. Returns false if that is not possible now. */
@@ -237,7 +237,7 @@ export class Launcher {
   #follow(unconfined: ProcessGroup | null): RunningContract {
     return {
       looseGroup: unconfined?.leader,
-      isStale: () => this.#findChangedPath() !== null,
+      isStale: (outlastsUpdates) => this.#launch?.layout.host.isStale(this.#systemAgeMs, outlastsUpdates) === true,
       measure: (max) => (unconfined ?? this.#processes).measure(max),
       kill: () => {
         unconfined?.kill()

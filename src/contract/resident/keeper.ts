@@ -62,12 +62,12 @@ export class ProcessKeeper {
   /** Returns the kept process if it may serve this execution, and otherwise a new one. */
   async obtain(context: RunContext): Promise<ResidentProcess> {
     const kept = this.#kept
+    const state = kept && this.#stateOf(kept, context)
     let cause = this.#memory === 'none' ? null : describeRestart(kept, context)
     if (this.#hasSavedLast && !context.execution.continues) cause = SAVE_DISCARDED
     this.#hasSavedLast = false
     if (kept !== null) {
       const { process } = kept
-      const state = this.#stateOf(kept, context)
       if (state === 'current') {
         continueLogs(process, context)
         if (context.options.intercept !== undefined) process.resetCpuTime()
@@ -132,7 +132,9 @@ export class ProcessKeeper {
     if (!execution.continues || kept.process.hasMarks !== needsMarks || !kept.process.isUsable()) return 'invalid'
     const isRestartDue = execution.renews || kept.period !== periodFor(context)
     const isOutgrown = kept.hasCopyInMemory && (this.#needsDisk(spec) || !fitsMemory(spec, kept.room))
-    return isRestartDue || isOutgrown || !isDeepStrictEqual(spec, kept.spec) ? 'outdated' : 'current'
+    return isRestartDue || isOutgrown || kept.process.isLarge || !isDeepStrictEqual(spec, kept.spec)
+      ? 'outdated'
+      : 'current'
   }
 
   #needsDisk({ programHash }: StartSpec): boolean {
@@ -147,7 +149,9 @@ export class ProcessKeeper {
     const copy = started.view?.stateCopy
     if (copy && this.#needsDisk(spec)) copy.isInMemory = false
     const process = await ResidentProcess.start(context, started)
-    process.isAdapter = adapterOf(execution.program ?? options) !== null
+    const adapter = adapterOf(execution.program ?? options)
+    process.isAdapter = adapter !== null
+    process.isServer = adapter === 'http' && options.readOnly === undefined
     this.#kept = { process, spec, period, room, hasCopyInMemory: copy?.isInMemory === true }
     return process
   }
@@ -162,10 +166,12 @@ function describeRestart(kept: Kept | null, context: RunContext): string {
   if (execution.undone?.length) return 'a request had to be undone: `hp-p2p logs` has its error'
   if (kept !== null && kept.spec.programHash !== spec.programHash) return 'its program has changed'
   if (kept === null || !execution.continues) return 'an execution has failed, or its result was not agreed'
+  if (kept.process.isLarge) return 'it holds three quarters of `contractmemory` or `sandboxtmpbytes`'
+  if (kept.process.endCause !== null) return kept.process.endCause
   if (execution.renews)
     return 'a node has stopped, started, made a backup, approved a deploy, got another result or suspected unsaved writes'
   if (kept.period !== periodFor(context)) return 'all nodes restart it at midnight UTC'
-  return 'its limits have changed, or a file of this machine that its sandbox shows or hides'
+  return kept.process.isOver ? 'its adapter has ended' : 'its limits have changed'
 }
 
 function continueLogs(process: ResidentProcess, { tools }: RunContext): void {

@@ -72,6 +72,12 @@ export class ResidentProcess {
   readonly #fromContract: Socket
   /** Kills the program if the node dies. A suspended process would never notice that by itself. */
   readonly #lifeline = new Lifeline()
+  /** True for the adapter of a web server in ledgers, whose memory is more than a cache of the state. */
+  isServer = false
+  /** Why this process may not run again, if the node has decided that between executions. */
+  endCause: string | null = null
+  /** A server that holds too much is not killed. It saves and ends before the next execution. */
+  isLarge = false
   #isOver = false
   /** The CPU time of earlier executions. */
   #cpuSeconds = 0
@@ -163,7 +169,8 @@ export class ResidentProcess {
 
   /** True if the program can serve another execution. */
   isUsable(): boolean {
-    return !this.#isOver && this.#contract.isStale?.() !== true
+    if (this.#contract.isStale?.(this.isServer)) this.endCause ??= 'a file that its sandbox shows or hides has changed'
+    return !this.#isOver && this.endCause === null
   }
 
   /** The CPU time counts from the end of the last execution. */
@@ -189,6 +196,12 @@ export class ResidentProcess {
 
   /** Stops all processes, or kills them if they should not serve another execution. */
   #pause(): void {
+    const cause = this.#stopAll()
+    if (cause !== null) this.#end(cause)
+  }
+
+  /** Returns why they must be killed instead, or null. */
+  #stopAll(): string | null {
     const { processes } = this.#spec.limits
     const { group } = this.#contract
     for (let pass = 0; pass < STOP_PASSES && !this.#isOver; pass++) {
@@ -196,19 +209,28 @@ export class ResidentProcess {
       const { cpuSeconds } = totals
       // The tracer is the first process. It must run on, because the stop of each other process passes through it.
       const pids = totals.pids.slice(this.#spec.tracing === undefined ? 0 : 1)
-      if (this.#holdsTooMuch(totals)) break
+      this.isLarge = this.#isLarge(totals)
+      if (this.isLarge && !this.isServer) return 'it holds too much'
+      if (totals.count > processes || this.toContract.writableLength > UNREAD_BYTES_MAX)
+        return 'it has too many processes, or does not read its input'
       const running = (group === undefined ? pids : [-group]).filter((pid) => !this.#stopped.includes(pid))
       for (const pid of running) sendSignal(pid, 'SIGSTOP')
       this.#stopped.push(...running)
       // Measure again to catch a child that was forked meanwhile. A lone process skips this, because a second pass
       // costs as much as a small execution, and it rarely forks at this very moment.
       if (running.length > 0 && this.#stopped.length > 1) continue
-      if (this.#spec.view?.isReadOnly !== true && pids.some((pid) => mapsStateForWriting(pid, this.isAdapter))) break
+      if (this.#spec.view?.isReadOnly !== true && pids.some((pid) => mapsStateForWriting(pid, this.isAdapter)))
+        return 'it keeps a file of the state mapped for writing'
       this.#cpuSeconds = cpuSeconds
       this.#paused = pids
       this.#watchPause()
-      return
+      return null
     }
+    return this.#isOver ? 'its adapter has ended' : 'it went on starting processes after its ledger'
+  }
+
+  #end(cause: string): void {
+    this.endCause ??= cause
     this.kill()
   }
 
@@ -230,10 +252,9 @@ export class ResidentProcess {
     return !wasOver && this.#contract.kill()
   }
 
-  #holdsTooMuch({ count, residentBytes, tmpBytes = 0 }: ProcessTotals): boolean {
+  #isLarge({ residentBytes, tmpBytes = 0 }: ProcessTotals): boolean {
     const { limits } = this.#spec
-    const isLarge = residentBytes > KEPT_SHARE * limits.memoryBytes || tmpBytes > KEPT_SHARE * limits.tmpBytes
-    return isLarge || count > limits.processes || this.toContract.writableLength > UNREAD_BYTES_MAX
+    return residentBytes > KEPT_SHARE * limits.memoryBytes || tmpBytes > KEPT_SHARE * limits.tmpBytes
   }
 
   /** If the lifeline cannot be opened, the program runs without one. The node's next start kills any leftovers. */
@@ -253,7 +274,7 @@ export class ResidentProcess {
     this.#pauseTimer = setInterval(() => {
       const { cpuSeconds } = this.measure(this.#spec.limits.processes)
       this.#cpuSeconds += cpuSeconds
-      if (cpuSeconds > 0 && ++rises > 1) this.kill()
+      if (cpuSeconds > 0 && ++rises > 1) this.#end('it has computed between two ledgers')
     }, PAUSE_CHECK_MS).unref()
   }
 

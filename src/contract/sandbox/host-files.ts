@@ -55,6 +55,12 @@ export class HostFiles {
     return changed
   }
 
+  /** @param outlastsUpdates replaced files of the system do not count. The sandbox then goes on showing the old ones. */
+  isStale(systemAgeMs: number, outlastsUpdates: boolean): boolean {
+    if (this.findChange(systemAgeMs) === null) return false
+    return !outlastsUpdates || this.#askAgain(new Set(), Number.POSITIVE_INFINITY) !== null
+  }
+
   #askAgain(unchanged: ReadonlySet<string>, systemAgeMs: number): string | null {
     const isSystemDue = performance.now() >= this.#systemSeenMs + systemAgeMs
     if (isSystemDue) this.#systemSeenMs = performance.now()

@@ -40,7 +40,7 @@ export async function startDirectly(
     (launch === null ? new ProcessGroup(child.pid, group, libc) : new SandboxProcesses(child.pid, launch, libc, group))
   const contract: RunningContract = {
     ...(portable ? { group: child.pid } : launch === null && { looseGroup: child.pid }),
-    isStale: () => Boolean(launch?.layout.host.findChange()),
+    isStale: (outlastsUpdates) => launch?.layout.host.isStale(0, outlastsUpdates) === true,
     measure: (max) => processes.measure(max),
     kill: () => processes.kill(),
     clear: () => processes.clear().finally(() => launch?.close()),

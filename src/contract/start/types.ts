@@ -66,8 +66,12 @@ export interface RunningContract extends Processes {
   looseGroup?: number | undefined
   /** True for a command of the user, such as a debugger, which runs until the user quits it. */
   isDebugger?: boolean
-  /** True if the sandbox no longer shows or hides the files that a new one would. */
-  isStale?(): boolean
+  /**
+   * True if the sandbox no longer shows or hides the files that a new one would.
+   *
+   * @param outlastsUpdates an update of the system's files does not count
+   */
+  isStale?(outlastsUpdates: boolean): boolean
   /** Returns the exit of the contract's first process, or the error that kept the program from running. */
   whenEnded(): Promise<Exit | Error>
   /** True if the start resets the descriptors of outputs, and no process can hold them any longer. */
