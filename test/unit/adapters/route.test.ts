@@ -10,6 +10,7 @@ import { HttpCalls } from '../../../src/users/http/api/calls.ts'
 import { encodeSignedRead } from '../../../src/users/http/api/credentials.ts'
 import { idempotentSignerOf, parseRetryKey } from '../../../src/users/http/api/one-time.ts'
 import type { ApiNode } from '../../../src/users/http/api/types.ts'
+import { HttpError } from '../../../src/users/http/errors.ts'
 import type { Exchange } from '../../../src/users/http/exchange.ts'
 import type { AdapterParts } from '../../../src/users/http/service/adapters/messages.ts'
 import { vouchFor } from '../../../src/users/http/service/adapters/stand-ins.ts'
@@ -246,6 +247,20 @@ describe('a read that the adapter defers', () => {
     const { sent } = await call(`${method} /a`, { answers: [DEFERRED, ...answers], parts: { node } })
     expect(sent[0]).toBe(status)
     expect(sent[1]).not.toHaveProperty('set-cookie')
+  })
+
+  it('is refused beyond the rate of its address, unless it was deferred only to spare a start', async () => {
+    const calls = {
+      read: async (_: Exchange, message: Uint8Array) => {
+        const text = `${Buffer.from(message)}`
+        const isDeferred = /hp-may-defer: running/.test(text) || (/hp-may-defer/.test(text) && /cookie/.test(text))
+        return { outputs: [Buffer.from(isDeferred ? DEFERRED : 'HTTP 200\n\nplease log in')] }
+      },
+      request: () => Promise.reject(new HttpError(429, 'too_many', 'pubmaxcpm'))
+    } as unknown as HttpCalls
+    const parts = { node, calls, runsServer: () => true }
+    await expect(call('GET /a', { headers: { cookie: 'id=1' }, parts })).rejects.toMatchObject({ status: 429 })
+    expect((await call('GET /a', { parts })).sent[0]).toBe(200)
   })
 
   it('is refused once its budget is spent, and is then not offered a ledger merely to spare a start', async () => {

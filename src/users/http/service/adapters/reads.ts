@@ -107,15 +107,20 @@ async function finishDeferred(parts: AdapterParts, call: Call, given: HttpReques
   if (budget.left <= 0) throw tooMany(budget)
   budget.borrow(BUDGET.perRequest + encodeRequest(given).length)
   const running = submitRead(parts, call, given.body)
+  let isOverRate = false
   running.then(
     (answer) => budget.borrow(answer?.payload.length ?? 0),
-    (error: unknown) => budget.borrow(isVoid(error) ? BUDGET.perVoid : 0)
+    (error: unknown) => {
+      isOverRate = error instanceof HttpError && error.status === 429
+      if (isVoid(error)) budget.borrow(BUDGET.perVoid)
+    }
   )
   const agreed = await unlessHalted(parts, running)
   const status = agreed === null || agreed.kind === 'error' ? NO_RESPONSE : toResponse(agreed).status
   const lacksHead = exchange.method === 'HEAD' && WITHOUT_HEAD.includes(status)
   if (status !== NO_RESPONSE && !lacksHead) return await send(exchange, agreed)
-  const answer = await readFirst(call, readPart)
+  // Beyond a rate, a ledger could answer later. So the adapter refuses again what depends on the other server's memory.
+  const answer = await readFirst(call, readPart, isOverRate ? [[MAY_DEFER, 'maybe']] : [])
   const page = answer?.kind === 'error' ? null : toResponse(answer)
   // If this server answers HEAD itself, the other one has meant its refusal.
   const isContradicted = lacksHead && page !== null && headerOf(page.headers, HEAD_LENGTH) !== undefined
