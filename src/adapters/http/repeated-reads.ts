@@ -36,15 +36,18 @@ export class RepeatedReads {
     // It asks for a ledger already, or is no whole page.
     if (headerOf(response.headers, WRITES[0]) !== undefined) return message
     const text = textOf(response)
-    if (!this.#isNew(text)) return message
+    const digest = hash('sha256', text)
+    if (!this.#isNew(digest)) return message
     const ids = idsIn(text)
     if (ids.size === 0) return message
     if (performance.now() - beganMs > SLOW_MS) return null
-    return ids.isSubsetOf(idsIn(textOf(parseResponse(await read())))) ? message : null
+    if (ids.isSubsetOf(idsIn(textOf(parseResponse(await read()))))) return message
+    // A server that counts its ids makes this one again after a restart.
+    this.#seen.delete(digest)
+    return null
   }
 
-  #isNew(text: string): boolean {
-    const digest = hash('sha256', text)
+  #isNew(digest: string): boolean {
     if (this.#seen.has(digest)) return false
     if (this.#seen.size >= SEEN_MAX) this.#seen.clear()
     this.#seen.add(digest)
