@@ -127,7 +127,9 @@ export class ServedSubscription {
     // Without a first answer, a refusal can still become the status of an HTTP response.
     if (choice === null && !this.#hasBegun && !this.#isBehindDue) return
     const refusal = this.#chosen?.refusal ?? null
-    if (refusal !== null && choice?.masks.length === 0) return void this.#hub.end(this, refusal)
+    // A user first gets what an earlier program has addressed to it, which no other subscription could deliver.
+    const getsPastFirst = choice?.masks.length !== 0 && this.subscriber.user !== undefined
+    if (refusal !== null && !getsPastFirst) return void this.#hub.end(this, refusal)
     this.#hasBegun = true
     const isLive = choice !== null && !this.#isWaiting && this.#advance(choice)
     // The stored events come first, since an earlier program may have addressed some.

@@ -69,7 +69,7 @@ describe('in a closed network', () => {
     expect(listeners[0]?.heard).toEqual([])
   })
 
-  it('a subscription is refused if one of its topics can have no events, and after the stored ones', async () => {
+  it('a subscription is refused if one of its topics can have no events, a user after its stored ones', async () => {
     const topics = { ...listOf('prices/*', '*:reread'), addressed: ['orders/*'] }
     const { subscribe } = startClosed(topics, new MemoryArchive(['', `prices/gold 1\n~${ADA} invoices/8 2\n`]))
     const listeners = [
@@ -82,8 +82,8 @@ describe('in a closed network', () => {
     ]
     await pass()
     expect(listeners.map(({ values, refusal }) => [values, refusal?.reason])).toEqual([
-      [[1], expect.stringContaining('only integrations get the events on invoices/*,')],
-      [[1], expect.stringMatching(/does not list orders\/\* in .*with a key/)],
+      [[], expect.stringContaining('only integrations get the events on invoices/*,')],
+      [[], expect.stringMatching(/does not list orders\/\* in .*with a key/)],
       [[2], expect.stringContaining('only integrations get the events on invoices/*,')],
       [[1], undefined],
       [[1], undefined],
