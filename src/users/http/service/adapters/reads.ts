@@ -6,6 +6,7 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import { measureOutput, roomForAnswer } from '../../../../adapters/budget.ts'
+import { hasCredentials } from '../../../../adapters/http/credentials.ts'
 import { headerOf } from '../../../../adapters/http/headers.ts'
 import {
   AS_HEAD,
@@ -126,7 +127,9 @@ async function finishDeferred(parts: AdapterParts, call: Call, given: HttpReques
   const isContradicted = lacksHead && page !== null && headerOf(page.headers, HEAD_LENGTH) !== undefined
   if (page === null || !isSuccess(page) || readMarks(page).cause === 'state' || isContradicted)
     return await send(exchange, await running)
-  await sendPage(parts, call, { ...page, headers: page.headers.filter(([name]) => name !== 'set-cookie') }, readPart)
+  // A server that does not know the caller's session may replace or delete its cookie.
+  const headers = page.headers.filter(([name]) => name !== 'set-cookie' || (lacksHead && !hasCredentials(given)))
+  await sendPage(parts, call, { ...page, headers }, readPart)
 }
 
 const isSuccess = ({ status }: HttpResponse): boolean => status < 300 || status === 304
