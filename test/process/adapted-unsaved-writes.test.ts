@@ -139,6 +139,13 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
     expect(fileOf('data')).toBe('/one/register')
   })
 
+  it('is not stopped for a login, whose session would end with it', async () => {
+    const then = "if (url === '/login') { response.setHeader('set-cookie', 'id=12345678'); session = 'open' }"
+    const { ask, fileOf } = await open(`let session = 'none'; ${ON_SIGTERM}`, `${then} else data += session`)
+    await ask('POST /one', 'POST /login', 'POST /two')
+    expect(fileOf('data')).toBe('/onenone/login/twoopen')
+  })
+
   it('has its timer awaited on any number of routes', async () => {
     const then = "if (url === '/file') fs.writeFileSync('file', ''); else setTimeout(save, 20_000)"
     const { ask, send, fileOf } = await open('', then)

@@ -38,3 +38,10 @@ export function isLogin(request: HttpRequest, response: HttpResponse): boolean {
   const hasPassword = request.body.length <= LOGIN_BYTES_MAX && PASSWORD_FIELD.test(request.body.toString('latin1'))
   return hasPassword || LOGIN_PATH.test(request.target) || setsFirstCookie(request, response)
 }
+
+/** True for a login beyond doubt. A registration, which may hand out a cookie too, has another path. */
+export function opensSession(request: HttpRequest, response: HttpResponse): boolean {
+  return (
+    /^[^?]*(log[-_]?(in|on)|sign[-_]?in)\b/i.test(request.target) && valuesOf(response.headers, 'set-cookie').length > 0
+  )
+}

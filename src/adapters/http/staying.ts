@@ -24,7 +24,7 @@ import type { FileChanges } from '../changes.ts'
 import type { AdapterOptions } from '../options.ts'
 import { retries } from '../undo-request.ts'
 import { world } from '../world.ts'
-import { isLogin } from './credentials.ts'
+import { isLogin, opensSession } from './credentials.ts'
 import { hashData } from './data-files.ts'
 import { DRAIN_MS, type LateWrites, mustSave, PROBE_MS, STAYS_BUSY, WALL_MS } from './late-writes.ts'
 import type { HttpRequest, HttpResponse } from './message.ts'
@@ -53,6 +53,8 @@ interface Confirmed {
   isSaved: boolean
   /** A GET that no read has tried. It only gets the few looks of its route, since most pages save nothing. */
   isPage?: true
+  /** A stop would end the session that is this request's whole result. */
+  opensSession?: boolean
   message: typeof marks.current
 }
 
@@ -142,6 +144,7 @@ export class Staying {
 
   #needsStop(confirmed: Confirmed): boolean {
     const habits = this.#learnt
+    if (confirmed.opensSession) return false
     return habits.has('partly') ? !confirmed.isPage : habits.has('stop') && this.#needsSave(confirmed)
   }
 
@@ -176,7 +179,7 @@ export class Staying {
     const isOfLogin = isLogin(request, response)
     const isWrite = !isOfLogin && !isMeantToRead(this.options.reads, request)
     const confirmed = { request, route: routeOf(request), isWrite, isSaved: isSaved(), message: marks.current }
-    this.#confirmed.push(confirmed)
+    this.#confirmed.push({ ...confirmed, opensSession: opensSession(request, response) })
     if (isWrite && confirmed.isSaved) this.#learnt.add('at-once')
     else if (confirmed.isSaved) this.#notePause()
   }

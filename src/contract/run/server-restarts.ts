@@ -17,7 +17,7 @@ export const LOST_MEMORY_REMEDY =
   'if users were logged out or miss data, let the server keep its sessions and its data in files or a database, and save before it responds. If it is stopped for a save and has none to make, deploy with `"shutdown": false` in "adapteroptions" of contract.json'
 
 const describe = (when: string): string =>
-  `the server was restarted ${when}. Whatever it kept only in memory, such as logins, is gone`
+  `the server was restarted ${when}. Whatever it kept only in memory, such as logins and unsaved writes, is gone`
 
 export class ServerRestarts {
   /** Describes the last restart, or is null. */
