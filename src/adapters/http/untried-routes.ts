@@ -1,13 +1,13 @@
 /**
  * Chooses the writes after which the node rehearses a stop on a copy. Routes may save in different ways, and the first
- * write on one may have had nothing to save. But a rehearsal costs a start of the server, so each route gets only a few.
+ * write on one may have had nothing to save. But a rehearsal costs a start of the server, so each route gets ever fewer.
  */
 import { hash } from 'node:crypto'
 import type { UntriedWrites } from '../../base/model/server-memory.ts'
 import { running } from '../../sdk/node/ledger-secrets.ts'
 
-/** Which writes of a route are chosen, among those that have saved something at once and those that have not. */
-const CHOSEN = { saved: [1], unsaved: [1, 4, 16] }
+/** One route may take queries and writes alike, as GraphQL's does. So the 1st, 4th, 16th and so on are chosen if unsaved. */
+const isChosen = (count: number, isSaved: boolean): boolean => (isSaved ? count === 1 : Math.log2(count) % 2 === 0)
 /** All further routes count as one. */
 const ROUTES_MAX = 64
 
@@ -29,7 +29,7 @@ export class UntriedRoutes {
       const name = this.#counts.has(own) || this.#counts.size < ROUTES_MAX ? own : kind
       const count = (this.#counts.get(name) ?? 0) + 1
       this.#counts.set(name, count)
-      if (CHOSEN[kind].includes(count)) keys.push(`${kind}-${hash('sha256', `${name} ${count}`).slice(0, 8)}`)
+      if (isChosen(count, isSaved)) keys.push(`${kind}-${hash('sha256', `${name} ${count}`).slice(0, 8)}`)
     }
     return keys.length === 0 ? null : { start: this.#start, keys }
   }
