@@ -10,7 +10,7 @@ import { marks } from '../sdk/node/marks.ts'
 import { flushWarnings } from './program.ts'
 
 /** The descriptor of a resident program's frames to the node. */
-const TO_NODE = 4
+export const TO_NODE = 4
 
 export const CANNOT_UNDO = 'and nodes before wire version 7 cannot undo its writes alone'
 

@@ -138,6 +138,8 @@ export interface ExecutionOutcome {
   signal: string | null
   /** The non-empty outputs, sorted by user key. A failed execution has none. */
   outputs: UserOutput[]
+  /** What a resident program has sent for this node alone. It is no part of the result, and may differ between nodes. */
+  localOutputs?: Buffer[]
   /** The outputs of each following read. Only a resident program's successful execution has them. */
   following?: UserOutput[][]
   /** The whole config that the contract asks for through patch.cfg. Absent if it asks for no change. */

@@ -68,6 +68,7 @@ export async function openUsers(options: UsersOptions): Promise<Users> {
     settled(settlement, answers, outputs) {
       acceptance.noteOutputs(outputs.seq, outputs.outputs)
       proofs.settled(outputs)
+      http.settled(settlement)
       results.settled(settlement, answers)
       events.settled(settlement)
       gateway.settledRequests.note(settlement)

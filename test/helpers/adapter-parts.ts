@@ -12,6 +12,7 @@ export const adapterParts = (options: Partial<AdapterOptions> = {}): Omit<Adapte
   integrations: { send: () => Promise.reject(new Error('this test has no integrations')) },
   spool: DISK,
   spooled: new SpooledResponses({ ...DISK, folder: '/nonexistent' }),
+  server: { isRunning: () => false, isAlone: () => false, localOutputsOf: () => [] },
   nameCaller: () => [],
   writing: new WritingReads({ warn: () => {}, info: () => {} })
 })

@@ -105,6 +105,29 @@ describe('a server with no options', skipFor(findTracingLack()), () => {
     expect(fileOf('count')).toBe('3')
   })
 
+  it('lets a server that saves only by the hour do so before a restart', async () => {
+    const setup = `count = fs.existsSync('count') ? Number(fs.readFileSync('count')) : 0
+      setInterval(() => fs.writeFileSync('count', String(count)), 3 * 3600e3)
+      setInterval(() => {}, 1000)`
+    const { ask, send, fileOf } = await open(setup, "method === 'POST' ? ++count : count")
+    await ask('GET /', 'POST /', 'POST /')
+    await send([], { renews: true })
+    expect([fileOf('count'), await ask('POST /')]).toEqual(['2', ['200 3']])
+  })
+
+  it('keeps a page out of the result, which tells only its status and when the server has started', async () => {
+    const [one, other] = [await open('', "'1 ' + ++count"), await open('', "'2 ' + ++count")]
+    const local = 'GET /\nhp-local: 1\n'
+    const [first, second] = [await one.send([local, local]), await other.send([local, local])]
+    const pagesOf = (run: typeof first) => run.outcome.localOutputs?.map((each) => brief(`${each}`))
+    expect([first.answers, first.stateRoot]).toEqual([second.answers, second.stateRoot])
+    expect(first.answers[1]).toMatch(/^HTTP 200\nhp-local: 1\nhp-server-start: \w+\n\n$/)
+    expect(pagesOf(first)).toEqual(['200 1 1', '200 1 2'])
+    const [stayed, restarted] = [await one.send([local]), await other.send([local], { continues: false })]
+    expect([stayed.answers, pagesOf(stayed)]).toEqual([[first.answers[0]], ['200 1 3']])
+    expect(restarted.answers).not.toEqual(stayed.answers)
+  })
+
   it('keeps an unsaved write when another request writes beside the code, or computes for too long', async () => {
     const setup = `const work = (url) => {
         if (url === '/stray') fs.writeFileSync(__dirname + '/stray', '')
@@ -178,6 +201,7 @@ wsgiref.simple_server.make_server("127.0.0.1", 3000, serve).serve_forever()`
   it('is stopped after each ledger while nodes of release 0.13 may take part', async () => {
     const { send, dir } = await open('', '++count')
     const config = { ...(await loadConfig(dir)).consensus, wireVersion: 10 }
-    for (const _ of [1, 2]) expect((await send(['POST /'], { config })).answers.map(brief)).toEqual(['200 1'])
+    for (const _ of [1, 2])
+      expect((await send(['POST /\nhp-local: 1\n'], { config })).answers.map(brief)).toEqual(['200 1'])
   })
 })

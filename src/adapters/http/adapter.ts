@@ -21,6 +21,7 @@ import {
   type Header,
   HttpMessageError,
   type HttpRequest,
+  LOCAL,
   MAY_DEFER,
   PART,
   parseRequest,
@@ -112,6 +113,8 @@ export class HttpAdapter {
       return {
         ...given,
         upload,
+        // Nodes of release 0.13 know no local outputs.
+        isLocal: running.facts?.httpRefusals === 1 && headerOf(given.headers, LOCAL) !== undefined,
         ...(isHead && { method: 'HEAD' }),
         headers: headersForServer(given.headers, [...callerHeaders(given.headers, ledger.unl), ...agreed], verbatim)
       }
@@ -146,7 +149,9 @@ export class HttpAdapter {
   #defers(read: HttpRequest, offer: string): boolean {
     if (hasCredentials(read) || SaveHabits.read(agreedStateDir ?? 'state').has('memory')) return true
     if (this.#reader.isCurrent) this.#pagesWithoutReader = 0
-    else if (offer === 'running') return ++this.#pagesWithoutReader < PAGES_FOR_A_START
+    // In a ledger, what the project has declared disposable would be kept, and might make the nodes differ.
+    else if (offer === 'running' && this.#options.disposable === undefined)
+      return ++this.#pagesWithoutReader < PAGES_FOR_A_START
     return false
   }
 

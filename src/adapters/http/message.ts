@@ -14,6 +14,8 @@ export interface HttpRequest {
   body: Buffer
   /** Takes the place of `body` if that was too large for a message (uploaded-bodies.ts). */
   upload?: StoredBody | undefined
+  /** The message has the header `LOCAL`. */
+  isLocal?: boolean
 }
 
 export interface StoredBody {
@@ -55,6 +57,11 @@ export const SAVES_LATE: Header = ['hp-saves-late', '1']
  */
 export const MAY_DEFER = 'hp-may-defer'
 export const DEFERRED: Header = ['hp-deferred', '1']
+/**
+ * With this header of a deferred read, the node asks to get the response as a local output, on which nodes need not agree.
+ * The answer then has only the status, and this header with that output's index.
+ */
+export const LOCAL = 'hp-local'
 
 /** The node asks for HEAD in a read by a GET with this header. */
 export const AS_HEAD: Header = ['hp-method', 'HEAD']

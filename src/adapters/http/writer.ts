@@ -18,6 +18,7 @@
 import { realpathSync, rmSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { HABITS_FILE } from '../../base/model/times-file.ts'
+import { running } from '../../sdk/node/ledger-secrets.ts'
 import { marks } from '../../sdk/node/marks.ts'
 import { runningNow } from '../../sdk/node/running-clock.ts'
 import type { LedgerBudget } from '../budget.ts'
@@ -37,7 +38,7 @@ import { LateWrites, mustSave, STAYS_BUSY } from './late-writes.ts'
 import { type HttpRequest, parseResponse } from './message.ts'
 import { NormalisedFiles } from './normalised-files.ts'
 import { ProfilingRun } from './profiling-run.ts'
-import { describeMiss, ownResponse, refuse, toMessage } from './responses.ts'
+import { describeMiss, keepLocal, ownResponse, refuse, toMessage } from './responses.ts'
 import { type Run, runOnNode } from './runs.ts'
 import { StartFailure, WebServer } from './server.ts'
 import { findFreePort } from './shared-loopback.ts'
@@ -107,6 +108,9 @@ export class LedgerServer {
   #hasStayed = false
   /** How many requests of this ledger have run out of time on a server that has stayed. */
   #timeouts = 0
+  #localOutputs = 0
+  /** The hash of the ledger that has started the server. */
+  #startedIn = ''
 
   constructor(words: readonly string[], options: AdapterOptions, stateDir: string, folder: string) {
     this.words = words
@@ -305,7 +309,7 @@ export class LedgerServer {
     const isSaved = () => (hasWritten ??= this.#changes.findDataSince(beganNs) !== null)
     this.#late.noteResponse(request, response.status, beganNs, isSaved)
     this.#staying.noteResponse(request, response, isSaved)
-    return result
+    return request.isLocal ? keepLocal(result, response.status, this.#localOutputs++, this.#startedIn) : result
   }
 
   /** True if the server has a past, and can go on after a request without a valid response. */
@@ -357,6 +361,7 @@ export class LedgerServer {
     })
     this.#server = server
     this.#hasStayed = false
+    this.#startedIn = running.facts?.lcl ?? ''
     this.#staying.noteStart()
     try {
       if (!(await server.waitForStart(this.options.timeout * 1000)))
@@ -417,7 +422,7 @@ export class LedgerServer {
     this.#times.endLedger()
     this.#late.endLedger()
     this.#hasStayed = true
-    this.#timeouts = 0
+    this.#timeouts = this.#localOutputs = 0
     if (this.#server !== null) this.#normalised.expect(entries)
     this.#restsSinceNs = fileClock() + 1n
   }

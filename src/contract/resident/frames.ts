@@ -13,11 +13,13 @@ import { takesEvents, takesPrivateEvents, withEvents } from '../run/events.ts'
 import type { Execution } from '../types.ts'
 import { WRITE_LIMITS } from './writes.ts'
 
-const HEAD = /^(?:output ([0-9a-f]{64})|(party|write|sqlite|events|undo|done) -) (0|[1-9]\d{0,14})\n/
+const HEAD = /^(?:output ([0-9a-f]{64})|(party|write|sqlite|events|local|undo|done) -) (0|[1-9]\d{0,14})\n/
 /** No head that fits the pattern is longer. */
 const HEAD_BYTES = 96
 const VERSION_BYTES_MAX = 32
 const NOTE_BYTES_MAX = 32 * 1024
+/** A ledger has at most this many requests. */
+const LOCAL_FRAMES_MAX = 65_536
 const DONE_FRAME = [...Buffer.from('done - 0\n')]
 const NOTHING = Buffer.alloc(0)
 
@@ -137,6 +139,8 @@ export class AnswerReader {
   readonly #onParty: ((message: Uint8Array) => void) | null
   readonly #outputs = new Map<PublicKey, Bytes>()
   readonly #writes: Bytes[] = []
+  /** Null where the program may send none. */
+  readonly #local: Bytes[] | null
   readonly #writeRoom: WriteRoom
   /** Null where the program may emit none. */
   readonly #events: Bytes | null
@@ -161,7 +165,15 @@ export class AnswerReader {
     for (const { key } of users) this.#users.set(key, key)
     this.#events = takesEvents(execution, onParty === null) ? new Bytes() : null
     this.#takesPrivateEvents = takesPrivateEvents(execution, onParty === null)
+    const takesLocal =
+      onParty !== null && execution.config !== undefined && wireOf(execution.config) >= WIRE.stayingServers
+    this.#local = takesLocal ? [] : null
     this.#onParty = onParty
+  }
+
+  /** The bytes of each frame `local`. */
+  get localOutputs(): Buffer[] {
+    return this.#local?.map(({ content }) => content) ?? []
   }
 
   /** The non-empty outputs and the events, sorted by key. */
@@ -209,6 +221,7 @@ export class AnswerReader {
     else if (kind === 'party') this.#body = { into: this.#admitParty(missing), missing, isParty: true }
     else if (kind === 'write') this.#body = { into: this.#admitWrite(missing), missing, isParty: false }
     else if (kind === 'events') this.#body = { into: this.#admitEvents(missing), missing, isParty: false }
+    else if (kind === 'local') this.#body = { into: this.#admitLocal(missing), missing, isParty: false }
     else if (kind === 'sqlite') this.#body = { into: this.#admitVersion(missing), missing, isParty: false }
     else if (kind === 'undo') this.#body = { into: this.#admitNote(missing), missing, isParty: false }
     else throw new FrameFault('it wrote a malformed frame')
@@ -253,6 +266,15 @@ export class AnswerReader {
     if (this.#events.length + bytes > EVENT_LIMITS.bytes) throw new FrameFault(TOO_MANY_EVENT_BYTES)
     this.#countOutput(bytes)
     return this.#events
+  }
+
+  #admitLocal(bytes: number): Bytes {
+    if (this.#local === null || this.#local.length === LOCAL_FRAMES_MAX)
+      throw new FrameFault('it wrote a malformed frame')
+    this.#countOutput(bytes)
+    const body = new Bytes(Buffer.allocUnsafe(bytes))
+    this.#local.push(body)
+    return body
   }
 
   #countOutput(bytes: number): void {

@@ -51,7 +51,8 @@ export class ResidentInterface {
       const failure = findFailure(exit, last, context)
       if (failure !== null) return failure
       const [outputs = [], ...following] = readers.map((reader) => reader.outputs)
-      return { ...exit, reason: null, outputs, following, written, sqliteVersion: last.sqliteVersion }
+      const { localOutputs, sqliteVersion } = last
+      return { ...exit, reason: null, outputs, localOutputs, following, written, sqliteVersion }
     } finally {
       clock?.finish()
       supervisor.settleLogs(process.logs, exit)

@@ -27,5 +27,14 @@ export interface RunContext {
 /** The part of an outcome that depends on the interface. An execution with a `reason` has failed. */
 export type RunResult = Pick<
   ExecutionOutcome,
-  'exitCode' | 'signal' | 'reason' | 'outputs' | 'following' | 'config' | 'written' | 'sqliteVersion' | 'undo'
+  | 'exitCode'
+  | 'signal'
+  | 'reason'
+  | 'outputs'
+  | 'localOutputs'
+  | 'following'
+  | 'config'
+  | 'written'
+  | 'sqliteVersion'
+  | 'undo'
 >

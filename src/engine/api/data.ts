@@ -107,7 +107,8 @@ export type RejectionReason =
 
 /** The outcome of a ledger's execution, once it is agreed or no other can be. */
 export type Settlement =
-  | { status: 'ok'; ledger: Ledger; outputs: UserOutput[]; stateRoot: Hash }
+  /** It has `localOutputs` only if this node's own run has had the agreed result. */
+  | { status: 'ok'; ledger: Ledger; outputs: UserOutput[]; stateRoot: Hash; localOutputs?: Buffer[] | undefined }
   | { status: 'state-only'; ledger: Ledger; stateRoot: Hash }
   | { status: 'failed'; ledger: Ledger; reason: string }
   | { status: 'void'; ledger: Ledger }

@@ -81,6 +81,8 @@ export interface EngineFacts {
   lastExecution: LastExecution | null
   /** True if the network has agreed with this node's last settled result. */
   isInAgreement: boolean
+  /** True if an adapted server may lack the memory of the other nodes' servers, until all restart. */
+  hasOwnServer: boolean
   lastDifference: DifferenceStatus | null
   failureStreak: FailureStreak | null
   /** Why the last few failed executions on this node have failed, oldest first. */

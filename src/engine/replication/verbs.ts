@@ -96,6 +96,7 @@ function createFacts(parts: Parts): EngineFacts {
     pausedMs: () => parts.flowControl.pausedMs,
     isExecuting: () => backlog.isExecuting,
     lastExecution: () => executor.lastExecution,
+    hasOwnServer: () => executor.hasOwnServer,
     isInAgreement: () => executor.isInAgreement,
     lastDifference: () => differences.last,
     failureStreak: () => executor.failures.streak,

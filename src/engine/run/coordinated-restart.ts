@@ -170,6 +170,7 @@ export class CoordinatedRestart {
   async askOnArrival({ seq, timeMs }: LedgerHeader, isAlone = false): Promise<void> {
     if (this.#arrivedMs === null || timeMs < this.#arrivedMs || seq !== this.#options.ledgers.tip().seq) return
     this.#arrivedMs = null
+    if (isAlone) this.hasOwnServer = false
     if (isAlone && this.#options.runner.needsCoordinatedRestart) await this.offer('single')
     // All nodes may have restarted while this one caught up.
     else if (this.hasOwnServer) await this.ask(seq)

@@ -25,6 +25,7 @@ export interface Run {
   ledger: Ledger
   result: ExecutionResult
   outputs: UserOutput[]
+  localOutputs?: ExecutionOutcome['localOutputs'] | undefined
   /** Why the execution failed, in words for users. */
   reason: string | null
   /** True for a ledger that does not start the contract. */
@@ -70,7 +71,7 @@ export function withReport(run: Run, outcome: ExecutionOutcome): Run {
 
 /** The run of a successful execution that has left the state with this root. */
 export function completedRun(ledger: Ledger, agreed: ConsensusConfig, outcome: ExecutionOutcome, stateRoot: Hash): Run {
-  const { status, config } = outcome
+  const { status, config, localOutputs, sqliteVersion } = outcome
   const outputs = recordAnswers(ledger, agreed, outcome.outputs)
   const effects = {
     status,
@@ -79,7 +80,7 @@ export function completedRun(ledger: Ledger, agreed: ConsensusConfig, outcome: E
     configHash: ledger.header.result.configHash
   }
   const result = config === undefined ? effects : { ...effects, configHash: configHashOf(config), config }
-  return { ledger, result, outputs, reason: null, isSkipped: false, sqliteVersion: outcome.sqliteVersion }
+  return { ledger, result, outputs, localOutputs, reason: null, isSkipped: false, sqliteVersion }
 }
 
 /**

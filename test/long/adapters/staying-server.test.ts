@@ -32,6 +32,7 @@ require('http').createServer(({ url, method, headers, socket }, response) => {
     sessions.add(cookie)
     return response.writeHead(200, { 'set-cookie': cookie }).end()
   }
+  if (route === 'differing') return response.end(/\\S+ .hp-contract.state /.exec(fs.readFileSync('/proc/self/mountinfo'))[0])
   if (route === 'large') return response.end('x'.repeat(7e6))
   if (!sessions.has(headers.cookie)) return response.writeHead(401).end()
   if (method === 'POST') fs.writeFileSync('touched', '')
@@ -101,6 +102,17 @@ it('loses nothing by failed requests, a crash of one node, a backup and a clean 
   expect(notes()).toBe('abcd')
   const replayed = await runCli(['replay', cluster.node(0).dir, '--from', '1', '--json'], 300_000)
   expect(JSON.parse(replayed.stdout)).toMatchObject({ ok: true, findings: [] })
+})
+
+it('keeps its logins through a page that differs between nodes, and serves more than `pubmaxcpm`', LONG, async () => {
+  const { cluster, call } = await open(3)
+  await call('GET /login')
+  const pages = [await call('GET /differing'), await call('GET /differing', 1)]
+  expect(pages).toEqual([expect.stringContaining(cluster.node(0).dir), expect.stringContaining(cluster.node(1).dir)])
+  for (let count = 0; count < 8; count++) {
+    const statuses = await Promise.all(Array.from({ length: 100 }, () => call('GET /')))
+    expect(new Set(statuses)).toEqual(new Set(['200']))
+  }
 })
 
 it('saves before a deploy, so that a failed trial loses nothing', LONG, async () => {

@@ -56,6 +56,7 @@ async function call(line: string, { headers = {}, body = Buffer.of(), answers = 
   const exchange = {
     ...{ method, path, query: '', request: { headers, rawHeaders: Object.entries(headers).flat() } },
     address: ADDRESS,
+    parameters: new Map(),
     shares: { countUser: () => {} },
     header: (name: string) => headers[name],
     body: async () => body,
@@ -234,11 +235,14 @@ describe('the route to the http adapter', () => {
 describe('a read that the adapter defers', () => {
   const DEFERRED = 'HTTP 405\nhp-adapter: writes\nhp-deferred: 1'
   const node = { ...NODE, facts: () => ({ wireVersion: WIRE.newest, ledger: { seq: 1 } }) } as ApiNode
+  const running = { ...adapterParts().server, isRunning: () => true }
 
   it.each([
     ['GET', 'the response of the ledger', ['HTTP 401'], 401],
     ['GET', "the server's own 503", ['HTTP 503', 'HTTP 200'], 503],
     ['GET', 'the success of a read if the ledger has no response', ['HTTP 502', 'HTTP 200\nset-cookie: a=1'], 200],
+    ['GET', 'a download that is too large for a ledger', ['HTTP 502', DEFERRED, `HTTP 200\n\n${'x'.repeat(1e6)}`], 200],
+    ['GET', 'no login page in its place', ['HTTP 502', DEFERRED, 'HTTP 200\n\nplease log in'], 502],
     ['GET', 'no refusal of a read', ['HTTP 502', 'HTTP 401'], 502],
     ['GET', 'no page of a read that may have written', ['HTTP 502', 'HTTP 200\nhp-adapter: wrote state'], 502],
     ['HEAD', 'the head of a GET if the server lacks HEAD', ['HTTP 501', 'HTTP 501', 'HTTP 200\n\npage'], 200],
@@ -249,22 +253,40 @@ describe('a read that the adapter defers', () => {
     expect(sent[1]).not.toHaveProperty('set-cookie')
   })
 
-  it('is refused beyond the rate of its address, unless it was deferred only to spare a start', async () => {
+  it('gets the local output that its answer names, unless a repetition or this node needs an agreed one', async () => {
+    const answers = () => [DEFERRED, 'HTTP 200\nhp-local: 1']
+    const server = {
+      ...running,
+      localOutputsOf: () => ['HTTP 200\n\nother', 'HTTP 304'].map((each) => Buffer.from(each))
+    }
+    const { given, sent } = await call('GET /a', { answers: answers(), parts: { node, server } })
+    expect([given[1], sent[0]]).toEqual(['request GET /a HTTP/1.1\nhp-local: 1\n\n', 304])
+    const headers = { 'idempotency-key': `1700000000-${'k'.repeat(16)}` }
+    const alone = { ...server, isAlone: () => true }
+    for (const more of [{ headers, parts: { node, server } }, { parts: { node, server: alone } }])
+      expect((await call('GET /a', { answers: answers(), ...more })).given[1]).toBe('request GET /a HTTP/1.1\n\n')
+    const lacking = call('GET /a', { answers: [...answers(), DEFERRED], parts: { node } })
+    await expect(lacking).rejects.toMatchObject({ status: 503 })
+  })
+
+  it('is no logged-out page if its ledger fails, unless the caller accepts stale data', async () => {
     const calls = {
       read: async (_: Exchange, message: Uint8Array) => {
         const text = `${Buffer.from(message)}`
         const isDeferred = /hp-may-defer: running/.test(text) || (/hp-may-defer/.test(text) && /cookie/.test(text))
         return { outputs: [Buffer.from(isDeferred ? DEFERRED : 'HTTP 200\n\nplease log in')] }
       },
-      request: () => Promise.reject(new HttpError(429, 'too_many', 'pubmaxcpm'))
+      request: () => Promise.reject(new HttpError(503, 'void', 'no result'))
     } as unknown as HttpCalls
-    const parts = { node, calls, runsServer: () => true }
-    await expect(call('GET /a', { headers: { cookie: 'id=1' }, parts })).rejects.toMatchObject({ status: 429 })
+    const parts = { node, calls, server: running }
+    await expect(call('GET /a', { headers: { cookie: 'id=1' }, parts })).rejects.toMatchObject({ code: 'void' })
+    expect((await call('GET /a', { headers: { cookie: 'id=1', 'hp-accept-stale': 'true' }, parts })).sent[0]).toBe(200)
+    // This one was deferred only to spare a start.
     expect((await call('GET /a', { parts })).sent[0]).toBe(200)
   })
 
   it('is refused once its budget is spent, and is then not offered a ledger merely to spare a start', async () => {
-    const parts = { writing: adapterParts().writing, node, runsServer: () => true }
+    const parts = { writing: adapterParts().writing, node, server: running }
     const offerOf = async () => /hp-may-defer: (\w+)/.exec((await call('GET /a', { parts })).given.join())?.[1]
     expect(await offerOf()).toBe('running')
     parts.writing.budgetOf(ADDRESS).borrow(2 * BUDGET.burst)

@@ -44,8 +44,8 @@ export interface RequestOptions {
   fingerprint?: Uint8Array
   /** Set if the caller cannot repeat the request with the node's key. It says what to do instead. */
   remedy?: string
-  /** Whose rate the request counts for, in place of the caller's address. */
-  account?: string
+  /** Whose rate the request counts for, in place of the caller's address. Null if the caller has another bound. */
+  account?: string | null
 }
 
 export type AnsweredBatch = Answered & SignedBatch
@@ -88,18 +88,19 @@ export class HttpCalls {
       throw new HttpError(413, 'too_large', `a message may have at most ${most} bytes at this node: send less`)
     const { isRaw = false, wantsReceipts = false, fingerprint, remedy, key = createRetryKey(now(), false) } = options
     if (remedy === undefined) exchange.setHeader('Idempotency-Key', key.text)
+    const account = integration?.publicKey ?? options.account ?? exchange.address
+    const withPlace = (work: () => Promise<AnsweredBatch>) =>
+      options.account === null ? work() : exchange.shares.withPlace(account, work)
     if (integration !== undefined) {
       const request = { message, isRaw, key, fingerprint, wantsReceipts }
-      return await exchange.shares.withPlace(integration.publicKey, () =>
-        this.requestAs(exchange, integration, request, remedy)
-      )
+      return await withPlace(() => this.requestAs(exchange, integration, request, remedy))
     }
     const repeat = remedy ?? `repeat it, here or at another node, with the header "Idempotency-Key: ${key.text}"`
     const submit: SubmitOnce = (expiryMs, signer) => {
       const batch = signIdempotent(networkId, { ...key, expiryMs }, { message, isRaw, fingerprint }, signer)
       return this.#submit(exchange, batch, wantsReceipts, repeat)
     }
-    return await exchange.shares.withPlace(options.account ?? exchange.address, () =>
+    return await withPlace(() =>
       key.expiryMs === null ? this.#submitUndated(idempotentSignerOf(key), submit) : submit(key.expiryMs)
     )
   }

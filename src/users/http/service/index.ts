@@ -10,6 +10,7 @@ import type { Logger } from 'pino'
 import type { Signer } from '../../../base/crypto/index.ts'
 import type { Hash } from '../../../base/model/index.ts'
 import { wireOf } from '../../../base/model/wire.ts'
+import type { Settlement } from '../../../engine/api/data.ts'
 import type { AgreedChain, LedgerListener } from '../../../engine/api/engine.ts'
 import type { Programs } from '../../../governance/deploy/programs.ts'
 import type { SharedState } from '../../../storage/state/index.ts'
@@ -48,7 +49,8 @@ export interface HttpParts extends ProgramParts {
 
 export function createHttpService(
   parts: HttpParts
-): HttpService & LedgerListener & Pick<ProgramInForce, 'readsFrames' | 'isCommand'> {
+): HttpService &
+  LedgerListener & { settled(settlement: Settlement): void } & Pick<ProgramInForce, 'readsFrames' | 'isCommand'> {
   const { config, networkId, ledgers, chain, engine, requests, reads, integrations } = parts
   const program = new ProgramInForce(parts)
   const undatedKeys = new UndatedKeys(ledgers)
@@ -86,6 +88,7 @@ export function createHttpService(
   ]
   const page = new PageFiles()
   const { files, deepLinks } = createPageFallbacks((names) => program.use((bin) => page.find(bin, names)))
+  let local = { seq: 0, outputs: [] as Buffer[] }
   const adapter = createAdapterService({
     node,
     calls,
@@ -95,7 +98,11 @@ export function createHttpService(
     spool: parts.spool,
     state: parts.state,
     findOptions: () => program.findHttpOptions(),
-    runsServer: () => engine.status.contract.serverMemory !== 'none',
+    server: {
+      isRunning: () => engine.status.contract.serverMemory !== 'none',
+      isAlone: () => engine.status.hasOwnServer,
+      localOutputsOf: (seq) => (seq === local.seq ? local.outputs : [])
+    },
     log: parts.log
   })
   const fallbacks: HttpFallback[] = [files, adapter, deepLinks]
@@ -107,6 +114,10 @@ export function createHttpService(
     isCommand: () => program.isCommand(),
     ledgerClosed: (ledger) => {
       if (typeof config.history === 'number' && integrations.list().length > 0) keysOfIntegrations.follow(ledger)
+    },
+    settled: (settlement) => {
+      if (settlement.status === 'ok' && settlement.localOutputs?.length)
+        local = { seq: settlement.ledger.header.seq, outputs: settlement.localOutputs }
     },
     findCutOff: parts.findCutOff
   }

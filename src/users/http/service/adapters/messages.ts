@@ -34,8 +34,14 @@ export interface AdapterParts {
   /** Where a body of unknown length waits. */
   spool: SpoolDisk
   spooled: SpooledResponses
-  /** True if the server for ledgers is known to be running. */
-  runsServer?(): boolean
+  /** What this node knows of its server for ledgers. */
+  server: {
+    isRunning(): boolean
+    /** It may lack the memory of the other nodes' servers. */
+    isAlone(): boolean
+    /** Only those of the last settled ledger that has any are kept. */
+    localOutputsOf(seq: number): Buffer[]
+  }
   /** Returns the options of the http adapter in force, or null if the program has none. */
   findOptions(): Promise<Partial<AdapterOptions> | null>
   /** Returns the header with the stand-in for an address, if this node can give one. */

@@ -19,6 +19,7 @@ import {
   type Header,
   type HttpRequest,
   type HttpResponse,
+  LOCAL,
   MAY_DEFER,
   PART,
   SAVES_LATE,
@@ -28,6 +29,7 @@ import {
 import { describeWrites, readMarks, WROTE, withoutNewIds } from '../../../../adapters/http/read-verdict.ts'
 import type { RequestAnswer } from '../../../../base/model/index.ts'
 import { WIRE } from '../../../../base/model/wire.ts'
+import { acceptsStale } from '../../api/after.ts'
 import { readAnswerOf } from '../../api/answers.ts'
 import { checkSignature, chooseTime, encodeSignedRead, parseReadExpiry } from '../../api/credentials.ts'
 import { createRetryKey, parseRetryKey } from '../../api/one-time.ts'
@@ -44,6 +46,8 @@ const START_PAUSE_MS = 100
 const WITHOUT_HEAD = [404, 405, 501]
 /** The adapter's status for a response that is too large, or no valid one. */
 const NO_RESPONSE = 502
+/** No page that asks for a login is this large. */
+const DOWNLOAD_BYTES_MIN = 256 * 1024
 /** A page that has written nothing is served as a read if no ledger closes in this time. */
 const CLOSE_MS = 5000
 /** Ends the keys that the node gives to reads. A repetition skips the read, which would see its first attempt's write. */
@@ -99,33 +103,40 @@ function sendPage({ spooled }: AdapterParts, { exchange }: Call, page: HttpRespo
 }
 
 /**
- * Serves a read that the adapter has left to the server for ledgers. A server for reads lacks that one's memory, so it is
- * asked only where no ledger can answer, as for a large download or in a halted network. Even then only its success counts.
+ * Serves a read that the adapter has left to the server for ledgers. Its response is a local output, unless a repetition
+ * with the caller's key must find it in the ledger, or this node expects to be outvoted.
+ *
+ * A server for reads lacks the other one's memory, and may show a user as logged out. So if no ledger answers, it stands in
+ * only where the adapter had merely spared it a start, where the caller accepts stale data, and with a large download.
  */
 async function finishDeferred(parts: AdapterParts, call: Call, given: HttpRequest, readPart: ReadPart): Promise<void> {
   const { exchange } = call
   const budget = parts.writing.budgetOf(exchange.address)
   if (budget.left <= 0) throw tooMany(budget)
   budget.borrow(BUDGET.perRequest + encodeRequest(given).length)
-  const running = submitRead(parts, call, given.body)
-  let isOverRate = false
+  const isLocal = call.key === undefined && !parts.server.isAlone()
+  const route: Header[] = isLocal ? [...call.route, [LOCAL, '1']] : call.route
+  // A page has dozens of parts, so the budget takes the place of the rates of messages.
+  const running = request(parts, { ...call, route }, given.body, {
+    account: null,
+    ...(!call.key && { remedy: 'ask again' })
+  })
   running.then(
-    (answer) => budget.borrow(answer?.payload.length ?? 0),
-    (error: unknown) => {
-      isOverRate = error instanceof HttpError && error.status === 429
-      if (isVoid(error)) budget.borrow(BUDGET.perVoid)
-    }
+    (answer) => budget.borrow(isLocal ? 0 : (answer?.payload.length ?? 0)),
+    (error: unknown) => isVoid(error) && budget.borrow(BUDGET.perVoid)
   )
   const agreed = await unlessHalted(parts, running)
   const status = agreed === null || agreed.kind === 'error' ? NO_RESPONSE : toResponse(agreed).status
   const lacksHead = exchange.method === 'HEAD' && WITHOUT_HEAD.includes(status)
   if (status !== NO_RESPONSE && !lacksHead) return await send(exchange, agreed)
-  // Beyond a rate, a ledger could answer later. So the adapter refuses again what depends on the other server's memory.
-  const answer = await readFirst(call, readPart, isOverRate ? [[MAY_DEFER, 'maybe']] : [])
-  const page = answer?.kind === 'error' ? null : toResponse(answer)
+  let answer = await readFirst(call, readPart, lacksHead || acceptsStale(exchange) ? [] : [[MAY_DEFER, 'maybe']])
+  const needsMemory = hasHeader(answer, DEFERRED)
+  if (needsMemory) answer = agreed === null ? null : await readFirst(call, readPart)
+  const page = answer === null || answer.kind === 'error' ? null : toResponse(answer)
   // If this server answers HEAD itself, the other one has meant its refusal.
   const isContradicted = lacksHead && page !== null && headerOf(page.headers, HEAD_LENGTH) !== undefined
-  if (page === null || !isSuccess(page) || readMarks(page).cause === 'state' || isContradicted)
+  const mayBeLoggedOut = needsMemory && page !== null && page.body.length < DOWNLOAD_BYTES_MIN
+  if (page === null || !isSuccess(page) || readMarks(page).cause === 'state' || isContradicted || mayBeLoggedOut)
     return await send(exchange, await running)
   // A server that does not know the caller's session may replace or delete its cookie.
   const headers = page.headers.filter(([name]) => name !== 'set-cookie' || (lacksHead && !hasCredentials(given)))
@@ -146,7 +157,7 @@ function offerLedger(parts: AdapterParts, call: Call): Header[] {
   // A HEAD needs the server for reads, where a GET can stand in for it. To spare a start is not worth a refusal.
   const { method, address } = call.exchange
   const sparesStart =
-    method !== 'HEAD' && parts.runsServer?.() && parts.writing.budgetOf(address).left > BUDGET.reserved
+    method !== 'HEAD' && parts.server.isRunning() && parts.writing.budgetOf(address).left > BUDGET.reserved
   return [[MAY_DEFER, sparesStart ? 'running' : 'maybe']]
 }
 
