@@ -86,8 +86,7 @@ it.each(['changes', 'deletions'])('writes few bytes for a few %s in a large stor
   const dir = await makeState()
   const contract = new ContractDriver(dir, commands[0] as string[], true)
   await contract.run([['batch', '', Array.from({ length: 300_000 }, (_, index) => [`account ${index}`, 1000])]])
-  // The first deletion starts a purge, and the next one is not due during this test.
-  if (kind === 'deletions') for (let count = 0; count < 2; count++) await contract.run([['delete', 'account 0']])
+  // That has started a purge, and the next one is not due during this test.
   const random = new Random(1)
   let written = 0
   for (let ledger = 0, before = new Set(Object.keys(hashesOf(dir))); ledger < 100; ledger++) {
@@ -128,8 +127,24 @@ it.each(commands)('keeps no version of a deleted value in any file (%s)', async 
   await contract.run([['batch', '', [...others, ['key 15', 'first secret']]]])
   await contract.run([['set', 'key 15', 'second secret']])
   expect(countSecrets()).toBe(2)
+  contract.time += 1800
   await contract.run([['delete', 'key 15']])
   expect(countSecrets()).toBe(0)
+})
+
+it.each(commands)('keeps no replaced value beyond half an hour (%s)', async (...argv) => {
+  const dir = await makeState()
+  const contract = new ContractDriver(dir, argv, true)
+  const tree = join(dir, 'state/kv.tree')
+  const hasSecret = () => readdirSync(tree).some((name) => readFileSync(join(tree, name)).includes('secret'))
+  const others = Array.from({ length: 300 }, (_, index) => [`key ${index}`, 'x'.repeat(1000)])
+  await contract.run([['batch', '', [...others, ['key 15', 'secret']]]])
+  await contract.run([['set', 'key 15', 'anonymous']])
+  expect(hasSecret()).toBe(true)
+  contract.time += 1800
+  await contract.run([])
+  expect(hasSecret()).toBe(false)
+  expect(await contract.run([['get', 'key 15']])).toEqual(['anonymous'])
 })
 
 it.each(commands)('purges a large store in steps, and again after half an hour (%s)', async (...argv) => {
@@ -138,8 +153,10 @@ it.each(commands)('purges a large store in steps, and again after half an hour (
   const tree = join(dir, 'state/kv.tree')
   const has = (text: string) => readdirSync(tree).some((name) => readFileSync(join(tree, name)).includes(text))
   const keys = Array.from({ length: 120 }, (_, index) => `key ${100 + index}`)
+  contract.time -= 1800
   await contract.run([['batch', '', keys.map((key) => [key, `${key} secret`.padEnd(130_000)])]])
   await contract.run([['batch', '', keys.map((key) => [`${key} note`, `${key} private`])]])
+  contract.time += 1800
   const deleteNotes = (...some: string[]) => contract.run([['batch', '', some.map((key) => [`${key} note`, null])]])
   const idle = async (seconds: number) => {
     contract.time += seconds

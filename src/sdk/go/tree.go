@@ -216,24 +216,21 @@ func (t *tree) withMarks(lines []string) (changes []string) {
 
 // apply writes sorted changes to the files, and goes on with a purge. now is the ledger's time in seconds.
 func (t *tree) apply(lines []string, now int64) {
-	changes, hasDeleted := t.withMarks(lines), false
+	changes := t.withMarks(lines)
 	if len(changes) > 0 {
 		t.write(changes, nil)
 	}
-	for _, line := range changes {
-		hasDeleted = hasDeleted || strings.HasSuffix(line, "\t")
-	}
-	t.purge(now, hasDeleted && len(t.getRoot().children) > 0)
+	t.purge(now, len(changes) > 0 && len(t.getRoot().children) > 0)
 }
 
-// A purge moves all buffered lines into their leaves, so that no deleted value stays there. These are the least time
+// A purge moves all buffered lines into their leaves, so that no former value stays there. These are the least time
 // between the starts of two, and the steps in one execution.
 const purgeSeconds, purgeSteps = 1800, 4
 
 // purgeNote says when the next purge may start, whether one is wanted, and the key at which the current one goes on, if any.
 var purgeNote = regexp.MustCompile(`^(\d{1,15}) ([01]) ((?:[^\t\n]*\t)?)\n$`)
 
-func (t *tree) purge(now int64, hasDeleted bool) {
+func (t *tree) purge(now int64, hasChanged bool) {
 	path, stored := strings.TrimSuffix(t.dir, "/")+".purge", "0 0 \n"
 	if isThere(path) {
 		stored = string(must(os.ReadFile(path)))
@@ -243,7 +240,7 @@ func (t *tree) purge(now int64, hasDeleted bool) {
 		panic(damaged(path))
 	}
 	earliest, wanted, from := must(strconv.ParseInt(note[1], 10, 64)), note[2], note[3]
-	if hasDeleted {
+	if hasChanged {
 		wanted = "1"
 	}
 	if wanted == "1" && from == "" && now >= earliest {

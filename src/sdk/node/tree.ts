@@ -7,8 +7,8 @@
  * constants and splitting rules here are part of the format. Only the root's file is ever overwritten. A deletion is
  * stored as a tombstone, called a "mark", until it reaches a leaf. protocols/key-value.md has the format.
  *
- * A tombstone could wait in a buffer for ever, and the deleted value would stay below it. Moving each one down at once
- * would rewrite a leaf for every deletion. A deletion therefore asks for a "purge": a pass over all keys that moves the
+ * A change could wait in a buffer for ever, and the deleted or replaced value would stay below it. Moving each one down
+ * at once would rewrite a leaf every time. A change therefore asks for a "purge": a pass over all keys that moves the
  * buffered lines into their leaves. Purges are spaced out, and each execution does a bounded part of one.
  */
 import { fs } from './builtins.ts'
@@ -146,16 +146,16 @@ export class Tree {
   apply(lines: string[], now: number): void {
     const changes = lines.flatMap((line) => (line.endsWith('\t') ? this.#markOf(line) : line))
     if (changes.length > 0) this.#write(changes, [])
-    this.#purge(now, changes.some((line) => line.endsWith('\t')) && this.#getRoot().children.length > 0)
+    this.#purge(now, changes.length > 0 && this.#getRoot().children.length > 0)
   }
 
-  #purge(now: number, hasDeleted: boolean): void {
+  #purge(now: number, hasChanged: boolean): void {
     const path = `${this.#dir}.purge`
     const stored = readIfThere(path)
-    if (stored === null && !hasDeleted) return
+    if (stored === null && !hasChanged) return
     const note = PURGE_NOTE.exec(stored ?? '0 0 \n')
     if (note === null) throw damaged(path)
-    let [earliest, isWanted, from] = [Number(note[1]), hasDeleted || note[2] === '1', note[3] as string]
+    let [earliest, isWanted, from] = [Number(note[1]), hasChanged || note[2] === '1', note[3] as string]
     if (isWanted && from === '' && now >= earliest) [earliest, isWanted, from] = [now + PURGE_SECONDS, false, '\t']
     for (let step = 0; step < PURGE_STEPS && from !== ''; step++) from = this.#purgeFrom(from)
     const text = `${earliest} ${Number(isWanted)} ${from}\n`

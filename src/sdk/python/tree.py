@@ -73,7 +73,7 @@ class _Tree:
     # A tombstone ("mark") is padded with one tab for this many bytes of the deleted value, so that large deletions
     # reach the leaves soon.
     BYTES_PER_MARK = 4
-    # A purge moves all buffered lines into their leaves, so that no deleted value stays there. These are the least time
+    # A purge moves all buffered lines into their leaves, so that no former value stays there. These are the least time
     # between the starts of two, and the steps in one execution.
     PURGE_SECONDS, PURGE_STEPS = 1800, 4
     CACHE_BYTES, LINE_OVERHEAD, LOADS_PER_SWEEP = 96 << 20, 48, 32
@@ -118,18 +118,18 @@ class _Tree:
         changes = [change for line in changes if (change := self._mark_of(line) if line[-1] == 9 else line)]
         if changes:
             self._write(changes, [])
-        self._purge(now, any(line[-1] == 9 for line in changes) and bool((self._root or self._read_root())[0]))
+        self._purge(now, bool(changes) and bool((self._root or self._read_root())[0]))
 
-    def _purge(self, now: int, has_deleted: bool) -> None:
+    def _purge(self, now: int, has_changed: bool) -> None:
         path = self._folder[:-1] + b".purge"
         stored = _read_file(path) if _is_there(path) else None
-        if stored is None and not has_deleted:
+        if stored is None and not has_changed:
             return
         # When the next purge may start, whether one is wanted, and the key at which the current one goes on, if any.
         note = re.fullmatch(rb"(\d{1,15}) ([01]) ((?:[^\t\n]*\t)?)\n", b"0 0 \n" if stored is None else stored)
         if note is None:
             raise self._damaged(path)
-        earliest, is_wanted, start = int(note[1]), has_deleted or note[2] == b"1", note[3]
+        earliest, is_wanted, start = int(note[1]), has_changed or note[2] == b"1", note[3]
         if is_wanted and not start and now >= earliest:
             earliest, is_wanted, start = now + self.PURGE_SECONDS, False, b"\t"
         for _ in range(self.PURGE_STEPS):
