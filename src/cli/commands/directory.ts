@@ -24,7 +24,14 @@ import { CliError, usageError } from '../errors.ts'
 import { readHistory } from '../operator/history-option.ts'
 import { identify } from '../operator/identity.ts'
 import { untilSignal } from '../operator/long-task.ts'
-import { adviseOnEntry, adviseOnKey, keepOldKey, loadRekey, readAgreed } from '../operator/new-key.ts'
+import {
+  adviseOnEntry,
+  adviseOnKey,
+  keepOldKey,
+  loadRekey,
+  readAgreed,
+  refuseCopiesOfKey
+} from '../operator/new-key.ts'
 import { describeOwnName, nameOption } from '../operator/node-names.ts'
 import { describeKind, warnIfExposed } from '../operator/open-network.ts'
 import { findContract, findImportsBehind } from '../operator/own-program.ts'
@@ -228,6 +235,7 @@ async function runRekey(dir: string, options: JsonOption & { force?: boolean }):
     // If the operator simply stopped and rekeyed it, the network would lose a validator that it still counts on.
     throw new CliError(`${error.message}; if it is a validator, \`hp-p2p unl remove\` its key before that`)
   })
+  if (options.force) await refuseCopiesOfKey(dir)
   const keptIn = options.force ? null : await keepOldKey(dir, agreed)
   // The directory is usually a fresh copy, and `cp` syncs nothing.
   await makeDurable(await realpath(dir))

@@ -4,12 +4,15 @@
  */
 
 import { lstat, realpath } from 'node:fs/promises'
-import { join } from 'node:path'
+import { basename, join, relative } from 'node:path'
 import type { ConsensusConfig } from '../../base/model/index.ts'
 import { replaceFile } from '../../base/util/durable-file.ts'
+import { listFilesBelow } from '../../base/util/file-texts.ts'
+import { listSome } from '../../base/util/format.ts'
 import { isWithin } from '../../base/util/is-within.ts'
 import { contractPaths, findLostHistory, type RekeyResult, readConfigValues } from '../../config/index.ts'
 import { quorumOf } from '../../consensus/quorum.ts'
+import { findSecretKeys } from '../../governance/programs/secret-keys.ts'
 import { CliError } from '../errors.ts'
 import { withLedgersIfAny } from './node-api.ts'
 
@@ -46,6 +49,29 @@ export async function keepOldKey(dir: string, agreed: ConsensusConfig | null): P
     agreed === null ? 'may be a validator' : agreed.unl.length === 1 ? 'is the only validator' : 'is a validator'
   throw new CliError(
     `${key} ${role}, and this directory may have the only copy of that key: first follow "A new key" in docs/recovery.md. If this directory is a copy, add --force`
+  )
+}
+
+/**
+ * Keeps `rekey --force` from leaving the old key to whoever gets the directory. A backup may be the only one of its time,
+ * so it is not deleted.
+ *
+ * @throws CliError if a backup or another copy of hp.cfg in the directory holds a node's key
+ */
+export async function refuseCopiesOfKey(dir: string): Promise<void> {
+  const { dir: top, bin, state, log, hist, backups, cfg, config } = contractPaths(await realpath(dir))
+  const unsearched = [bin, state, log, hist, join(top, 'lost+found'), await realpath(config)]
+  // `rekey` deletes the copies that the node has rescued.
+  const isSkipped = (path: string) => unsearched.includes(path) || /^rescued-.*-hp\.cfg$/.test(basename(path))
+  const files = [...(await listFilesBelow(top, isSkipped)), ...(await listFilesBelow(backups))]
+  const { seckey } = await readConfigValues(dir)
+  const found = await findSecretKeys(files, typeof seckey === 'string' ? [Buffer.from(seckey, 'hex')] : [])
+  // A key file in cfg/ may be a whole hp.cfg with the new key.
+  const copies = found.filter(({ place, owner }) => owner === 'known' || (owner === 'node' && !isWithin(place, cfg)))
+  if (copies.length === 0) return
+  const names = listSome(copies.map(({ place }) => relative(top, place)))
+  throw new CliError(
+    `nothing is changed, because a node's secret key would stay in ${names}: move such files out of ${dir}, and repeat this command`
   )
 }
 

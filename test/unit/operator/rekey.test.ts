@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
-import { cp, readFile, rm, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { cp, mkdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { networkIdOf } from '../../../src/base/codec/index.ts'
 import { contractPaths, createContractDir, loadConfig, replaceKey } from '../../../src/config/index.ts'
@@ -8,6 +8,7 @@ import { Journal, openJournalFile } from '../../../src/engine/replication/driver
 import { noteJournal } from '../../../src/engine/replication/driver/journal-note.ts'
 import { withLedgerStore } from '../../../src/engine/replication/stopped.ts'
 import { adoptNewKey, rekeyContractDir } from '../../../src/operator/offline/rekey.ts'
+import { callCli } from '../../helpers/call-cli.ts'
 import { GENESIS, makeDir } from '../storage/ledger/chain.ts'
 
 let top: Awaited<ReturnType<typeof makeDir>>
@@ -65,6 +66,23 @@ it('leaves no rescued copy of the old key, and spares that of any other key', as
   await rekeyContractDir(dir)
   expect([only, ...copies].filter(existsSync)).toEqual([only])
 })
+
+it.each(['hist/backups/console.hpb', 'backups/nightly.hpb', 'cfg/hp.cfg~'])(
+  'is refused by force while %s would keep the old key',
+  async (name) => {
+    const { config, cfg } = contractPaths(dir)
+    const [copy, before] = [join(dir, name), await readFile(config)]
+    await cp(config, join(cfg, 'rescued-1-hp.cfg'))
+    await mkdir(dirname(copy), { recursive: true })
+    // A backup holds hp.cfg as plain text.
+    await writeFile(copy, `hp-p2p backup 1\n${before}`)
+    const refused = await callCli(['rekey', dir, '--force'])
+    expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining(`would stay in ${name}:`) })
+    expect(await readFile(config)).toEqual(before)
+    await rm(copy)
+    expect(await callCli(['rekey', dir, '--force'])).toMatchObject({ code: 0 })
+  }
+)
 
 it('a key with which a node has run is never new again', async () => {
   const { publicKey } = await rekeyContractDir(dir)
