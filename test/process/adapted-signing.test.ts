@@ -12,6 +12,7 @@ import { writeTree } from '../helpers/trees.ts'
 
 const ADAPTED = { adapter: 'stdio', binary: '/bin/sh', binargs: ['bin/run'] }
 const PLAIN = { adapter: undefined }
+const BARE_PROGRAM = 'examples/counter/bin/counter.sh'
 const ONE_TIME_USERS = 'onetimeusers=true'
 
 const projectOf = async (json: object) =>
@@ -20,7 +21,7 @@ const projectOf = async (json: object) =>
 async function create(binary: string, ...flags: string[]) {
   const dir = join(await makeTempDir(), 'node')
   await callJson(['new', dir, '--binary', binary, ...flags])
-  const { consensus, contract } = await loadConfig(dir)
+  const { consensus, contract } = await loadConfig(dir, { checkFiles: false })
   return { dir, facts: [consensus.signedOnly === true, contract.settings?.includes(ONE_TIME_USERS) === true] }
 }
 
@@ -39,22 +40,25 @@ it.each<[object, string[], boolean, boolean]>([
   expect((await create(await projectOf(json), ...flags)).facts).toEqual(facts)
 })
 
-it("an adapted command needs no project for that, and a bare binary keeps the prototype's protocol", async () => {
+it('needs no project for that', async () => {
   expect((await create('cat', '--adapter', 'stdio')).facts).toEqual([true, true])
-  expect((await create('/bin/cat')).facts).toEqual([false, false])
+  for (const binary of ['/bin/cat', BARE_PROGRAM, 'bin/later']) {
+    expect((await create(binary)).facts).toEqual([true, true])
+    expect((await create(binary, '--unsignedinputs', 'on')).facts).toEqual([false, false])
+  }
 })
 
 it.each([true, false])('a deploy keeps one-time users as they are: %s', async (hasThem) => {
   const replaces = { binary: 'node', args: [], settings: hasThem ? [ONE_TIME_USERS] : [] }
   const options = { workDir: await makeTempDir(), replaces, target: { network: null, recoveries: [] } }
-  for (const named of [await projectOf({}), await projectOf(PLAIN), 'examples/counter/bin/counter.sh']) {
+  for (const named of [await projectOf({}), await projectOf(PLAIN), BARE_PROGRAM]) {
     const { settings = [] } = (await prepareProgram(named, options)).manifest
     expect(settings.includes(ONE_TIME_USERS), named).toBe(hasThem)
   }
 })
 
-it('a project in the protocol of the prototype serves curl and the client too', async () => {
-  const { dir } = await create('examples/counter')
+it.each(['examples/counter', BARE_PROGRAM])('%s has no library, and serves curl and the client', async (program) => {
+  const { dir } = await create(program)
   const node = await onFreePorts(dir, { upnp: 'off', ...(await findSandboxKeys()) })
   onTestFinished(async () => void (await node.kill()))
   await node.start()

@@ -35,11 +35,11 @@ import {
 import { describeOwnName, nameOption } from '../operator/node-names.ts'
 import { describeKind, warnIfExposed } from '../operator/open-network.ts'
 import { findContract, findImportsBehind } from '../operator/own-program.ts'
-import { warnIfUnsignedRefused } from '../operator/signed-only.ts'
+import { ONE_TIME_USERS, warnIfUnsignedRefused } from '../operator/signed-only.ts'
 import { addPortOptions, type JsonOption, type PortOptions, requireContractDir } from '../options.ts'
 import { type AdapterChoice, adapterOption, isAdapter, moveSeedDataToState } from '../project/adapters/index.ts'
 import { type ExecTimeoutOption, execTimeoutOption, warnOfLongBudget } from '../project/exec-timeout.ts'
-import { foundingKeysOf } from '../project/founding.ts'
+import { foundingKeysOf, SIGNED_ONLY } from '../project/founding.ts'
 import { addGrantOptions, decideOnNeeds, type GrantOptions } from '../project/grants.ts'
 import { type PrepareOptions, type Program, prepareProgram, writeProgram } from '../project/prepare.ts'
 import { buildAsOwner, lookAsOwner, withReadableFolder } from '../sudo/build.ts'
@@ -164,7 +164,10 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
     findContract(whole === null ? named : undefined, binargs)
   )
   const [program, ...brought] = files
+  // A project and a HotPocket contract bring their own defaults.
+  const isBare = whole === null && options.hotpocket === undefined
   const extra = {
+    ...(isBare && options.unsignedinputs === undefined && { ...SIGNED_ONLY, binsettings: [ONE_TIME_USERS] }),
     ...(options.name !== undefined && { name: options.name }),
     ...(options.exectimeout !== undefined && { exectimeout: options.exectimeout }),
     ...(options.history !== undefined && { history: options.history }),
@@ -214,7 +217,7 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
     ['contract', copied ?? built ?? [binary, ...config.contract.args].join(' ')]
   ])
   printLine(`The network is ${describeKind(config.network.restrict)}.`)
-  if (whole !== null && config.consensus.signedOnly)
+  if (options.hotpocket === undefined && config.consensus.signedOnly)
     printLine(
       'The network takes only signed inputs (`unsignedinputs` is off). That cannot change after the first start.'
     )
@@ -296,7 +299,7 @@ export function addDirectoryCommands(program: Command): void {
     .addOption(
       new Option(
         '--unsignedinputs <mode>',
-        'whether users may send unsigned inputs, which a dishonest node can forge; fixed at the first start (default: as in contract.json, or off; on for a bare binary)'
+        'whether users may send unsigned inputs, which a dishonest node can forge; fixed at the first start (default: as in contract.json, or off)'
       ).choices(['on', 'off'])
     )
     .addOption(execTimeoutOption())

@@ -12,7 +12,7 @@ import { readContractJson } from './contract-json.ts'
 import type { Program } from './prepare.ts'
 
 /** A node could forge the user of an unsigned input. */
-const SIGNED_ONLY = { unsignedinputs: 'off' }
+export const SIGNED_ONLY = { unsignedinputs: 'off' }
 const HOOKS = ['onLedger', 'on_ledger', 'OnLedger']
 const SOURCE = /\.([cm]?[jt]sx?|py|go)$/
 /** Dependencies, pages, and the copies of the libraries, which name the hook whether or not it is used. */

@@ -184,7 +184,7 @@ describe('a power cut of a real file system', skipFor(lack), () => {
   it('keeps a program that was put in by hand, a deployed program, and every answered write', async () => {
     const dir = join(disk.dir, 'running')
     const paths = contractPaths(dir)
-    await callJson(['new', dir, '--binary', 'bin/release.sh'])
+    await callJson(['new', dir, '--binary', 'bin/release.sh', '--unsignedinputs', 'on'])
     const node = await onFreePorts(dir, { upnp: 'off', roundtime: 300, pubmaxcpm: 0 })
     fs.copyFileSync(PROGRAM, join(paths.bin, 'release.sh'))
     onCleanup(() => node.kill())
