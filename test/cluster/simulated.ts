@@ -3,7 +3,7 @@
  *
  * - Time passes only while a test awaits a call of this file, so each run takes the same course.
  * - The nodes run the contract of test/sim/whole/contract.ts. Its answer is the ledger, the UNL, its count and the input.
- * - An error that a node does not catch, or a node that ends by itself, fails the next wait.
+ * - An error that a node does not catch, or a node that ends by itself other than to restart, fails the next wait.
  */
 import type { ConsensusConfig, Ledger } from '../../src/base/model/index.ts'
 import { QUIET_ROUNDTIME_MS } from '../../src/base/model/pace.ts'
@@ -31,6 +31,8 @@ export interface SimulatedOptions {
   /** Further nodes that are not in the UNL. */
   observers?: number
   consensus?: Partial<ConsensusConfig>
+  /** The number of ledgers that each node keeps; default all. */
+  history?: number
 }
 
 const POLL_MS = 50
@@ -104,7 +106,7 @@ export class SimulatedNode implements ClusterNode {
   constructor(
     index: number,
     simulation: Simulation,
-    around: { program: Program; hub: Hub; consensus: ConsensusConfig }
+    around: { program: Program; hub: Hub; consensus: ConsensusConfig; history: number }
   ) {
     const { clock, random, fail } = simulation
     this.#simulation = simulation
@@ -114,7 +116,6 @@ export class SimulatedNode implements ClusterNode {
     machine.files.write(machine.files.add('/proc/self/limits', 'file', 0o444), 0, Buffer.from('Max open files 65536'))
     this.whole = new WholeNode(index, keyPairOf(index + 1), machine, {
       ...around,
-      history: 0,
       events: {
         onLedger: (_, ledger) => this.ledgers.push(ledger),
         onLog: (_, level, message) => this.#log.push(`${level}: ${message}`),
@@ -126,7 +127,7 @@ export class SimulatedNode implements ClusterNode {
           onSent: ignore,
           onListening: ignore
         }),
-        onFailed: (_, error) => fail(error),
+        onFailed: (node, error) => ((error as { restart?: boolean }).restart === true ? node.start() : fail(error)),
         onUncaught: (_, error) => fail(error),
         onUp: ignore,
         onExecution: ignore,
@@ -244,6 +245,7 @@ export class SimulatedCluster extends BaseCluster<SimulatedNode> {
   static async create({
     nodes: validators = 4,
     observers = 0,
+    history = 0,
     consensus: own
   }: SimulatedOptions): Promise<SimulatedCluster> {
     const program = await loadProgram()
@@ -258,7 +260,7 @@ export class SimulatedCluster extends BaseCluster<SimulatedNode> {
       onOutdated: ignore
     })
     const unl = Array.from({ length: validators }, (_, index) => keyPairOf(index + 1).publicKey).sort()
-    const around = { program, hub, consensus: { ...CONSENSUS, unl, ...own } }
+    const around = { program, hub, history, consensus: { ...CONSENSUS, unl, ...own } }
     const nodes = Array.from(
       { length: validators + observers },
       (_, index) => new SimulatedNode(index, simulation, around)

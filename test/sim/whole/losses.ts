@@ -51,7 +51,8 @@ export class Losses {
     )
     if (what === 'journal' || what === 'ledgers' || what === 'all') checks.forgets(node)
     if (what === 'all' && backup !== undefined) {
-      this.#putBack(node, backup)
+      putBack(node, backup)
+      checks.forgetDelivered(node)
       marks.add('restored from a backup')
       return
     }
@@ -72,20 +73,20 @@ export class Losses {
     node.machine.files.syncAll()
     this.#stage.checks.forgets(node)
   }
+}
 
-  #putBack(node: WholeNode, { entries, ledgers }: Backup): void {
-    const { files } = node.machine
-    // Who puts files back sees to it that there is room.
-    files.isFull = false
-    removeBelow(files, DIR)
-    for (const { path, kind, mode, bytes, target } of entries) {
-      const inode = files.add(path, kind, mode, target)
-      if (bytes.length > 0) files.write(inode, 0, bytes)
-    }
-    files.syncAll()
-    node.machine.level(LEDGERS_PATH).replace(ledgers)
-    this.#stage.checks.forgetDelivered(node)
+/** Gives a stopped node these files and ledgers in place of its own. */
+export function putBack({ machine }: WholeNode, { entries, ledgers }: Omit<Backup, 'seq'>): void {
+  const { files } = machine
+  // Who puts files back sees to it that there is room.
+  files.isFull = false
+  removeBelow(files, DIR)
+  for (const { path, kind, mode, bytes, target } of entries) {
+    const inode = files.add(path, kind, mode, target)
+    if (bytes.length > 0) files.write(inode, 0, bytes)
   }
+  files.syncAll()
+  machine.level(LEDGERS_PATH).replace(ledgers)
 }
 
 function journalFiles(files: SimFiles): string[] {
@@ -94,7 +95,7 @@ function journalFiles(files: SimFiles): string[] {
 }
 
 /** All that is below a directory, each after the directory that it is in. */
-function entriesBelow(files: SimFiles, dir: string): Entry[] {
+export function entriesBelow(files: SimFiles, dir: string): Entry[] {
   const found: Entry[] = []
   for (const name of files.find(dir)?.entries.keys() ?? []) {
     const path = `${dir}/${name}`
