@@ -187,7 +187,7 @@ export class Invitations implements LedgerListener, ApprovalSource {
     if (stage !== 'ready' && this.#current().some(isTaken)) return new Uint8Array()
     const entry = this.#find(key, from)
     if (entry.admits === 'observer' && this.host?.lists.hasRoomFor(from) === false)
-      throw new RequestError('refused', 'this validator has reached its guest limit')
+      throw new RequestError('refused', 'this validator can admit no more nodes')
     const { expiresMs } = entry
     if (stage === 'take') entry.expiresMs = renewExpiry(expiresMs)
     if (stage !== 'check' && (entry.holder === null || entry.expiresMs > expiresMs)) await this.#bind(entry, from)

@@ -46,7 +46,7 @@ export async function admitGuest(node: NodeView, publicKey: PublicKey): Promise<
   if (!isValidator) throw new AdminError('refused', 'this node is an observer: only validators admit nodes')
   if (node.chain.isValidator(publicKey)) throw new AdminError('refused', 'that node is a validator, and needs no host')
   if (!node.guests.lists.hasRoomFor(publicKey))
-    throw new AdminError('refused', `this node has ${OBSERVERS_MAX} guests: \`hp-p2p peers expel\` one first`)
+    throw new AdminError('refused', `this node has admitted ${OBSERVERS_MAX} nodes: \`hp-p2p peers expel\` one first`)
   await node.guests.setObserver(publicKey, true)
   await node.heldGuests.confirm(publicKey)
   node.log.info({ peer: publicKey }, `the operator has admitted node ${publicKey}`)

@@ -193,7 +193,7 @@ export async function addValidators(
   }
   const guests = node.config.network.restrict ? fresh : []
   if (!node.guests.lists.hasRoomFor(...guests))
-    throw new AdminError('refused', `this node may have ${OBSERVERS_MAX} guests: \`hp-p2p peers expel\` some first`)
+    throw new AdminError('refused', `this node may admit ${OBSERVERS_MAX} nodes: \`hp-p2p peers expel\` some first`)
   const { agreed } = node.chain
   for (const key of keys.filter((each) => agreed.unl.includes(each)))
     if ((await node.approvals.add(additionOf(key), agreed)) === 'taken-back') takenBack.add(key)

@@ -306,7 +306,7 @@ it('shuts out the guests of a removed validator, whatever it says then', async (
 it('leaves an invitation unused while its host has no room', async () => {
   const { host, take } = await createPair('observer')
   for (let count = 0; count < OBSERVERS_MAX; count++) await host.guests.lists.setObserver(newKey(), true)
-  await expect(take(ann)).rejects.toThrow(/guest limit/)
+  await expect(take(ann)).rejects.toThrow(/admit no more/)
   expect(host.guests.enter(dedupKeyOf(bob), bob)).toBeNull()
 })
 
