@@ -264,11 +264,8 @@ export class Staying {
     const findLaterSave = await this.late.watchSaves()
     const drained = this.#holdsUnsaved ? hashData(this.changes) : null
     await this.#runUntilSaved(isUnsaved, LAST_DRAIN_MS, DRAIN_MS)
-    // A server that never saves at once may do so by the hour. That may also be a job, and so teaches nothing.
-    const mayBeHourly = !habits.has('at-once') && (await isUnsaved())
-    if (mayBeHourly) await this.#runUntilSaved(isUnsaved, PROBE_MS, 2 * LAST_DRAIN_MS)
     const hasSavedWord = await this.#words.watch()
-    const hasStopSaved = await this.#saves(() => this.late.terminate(server))
+    await this.late.terminate(server)
     this.late.mayTakeLong = false
     const hasSaved = this.#hasServed && (await findSave()) !== null
     if (hasSaved) habits.savedAtMs = running.farewellMs
@@ -276,8 +273,7 @@ export class Staying {
     const hasSavedLater = drained !== null && (await findLaterSave()) !== null && hashData(this.changes) !== drained
     // A write of the drain alone may be a background job. If it is a save, a look ahead can await it.
     if (hasSaved && hasDrainWritten && !hasSavedLater) this.noteOverdue()
-    const isEvidence = mayBeHourly ? hasStopSaved : hasSavedLater || !habits.has('at-once')
-    if (hasSaved && this.#holdsUnsaved && isEvidence) habits.add('stop')
+    if (hasSaved && this.#holdsUnsaved && (hasSavedLater || !habits.has('at-once'))) habits.add('stop')
     if (hasSaved && hasSavedWord()) habits.add('stop').add('partly')
     if (hasSaved) this.#holdsUnsaved = false
   }
