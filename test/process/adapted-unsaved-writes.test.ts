@@ -142,8 +142,24 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
   it('is not stopped for a login, whose session would end with it', async () => {
     const then = "if (url === '/login') { response.setHeader('set-cookie', 'id=12345678'); session = 'open' }"
     const { ask, fileOf } = await open(`let session = 'none'; ${ON_SIGTERM}`, `${then} else data += session`)
-    await ask('POST /one', 'POST /login', 'POST /two')
+    await ask('POST /one', 'POST /login password=a', 'POST /two')
     expect(fileOf('data')).toBe('/onenone/login/twoopen')
+  })
+
+  it('is stopped for a write that renews its cookie, although the path looks like that of a login', async () => {
+    const { ask, fileOf } = await open(
+      ON_SIGTERM,
+      "if (url !== '/one') response.setHeader('set-cookie', 'id=12345678')"
+    )
+    await ask('POST /one')
+    for (const [path, body] of [
+      ['/catalog-in', 'pw=a'],
+      ['/login/register', 'pw=a'],
+      ['/wiki/Login', 'text=a']
+    ]) {
+      await ask(`POST ${path} ${body}`)
+      expect(fileOf('data')).toContain(path)
+    }
   })
 
   it('has its timer awaited on any number of routes', async () => {

@@ -7,6 +7,7 @@ import type { Header, HttpRequest, HttpResponse } from './message.ts'
 const CREDENTIAL_HEADER = /cookie|auth|token|session|secret|api-?key|[-_]key$|^anki-sync$/
 const CREDENTIAL_FIELD = /[?&][\w.-]*(auth|token|session|sid|key)[\w.-]*=/i
 const LOGIN_PATH = /^[^?]*(log[-_]?(in|on|out)|sign[-_]?(in|out)|auth(?!or)|session|token)/i
+const LOGIN_PAGE = /^[^?]*[/_-](log[-_]?(in|on)|sign[-_]?in)(\.\w+|\/)?(\?|$)/i
 const PASSWORD_FIELD = /(pass(word|wd|phrase)?|pwd?)(%5D|\])?("\s*:|=|"\r\n)/i
 const LOGIN_BYTES_MAX = 4096
 /** A shorter value is a preference or a counter, and no id. */
@@ -34,14 +35,14 @@ export function setsFirstCookie(request: HttpRequest, response: HttpResponse): b
   })
 }
 
+const hasPassword = ({ body }: HttpRequest): boolean =>
+  body.length <= LOGIN_BYTES_MAX && PASSWORD_FIELD.test(body.toString('latin1'))
+
 export function isLogin(request: HttpRequest, response: HttpResponse): boolean {
-  const hasPassword = request.body.length <= LOGIN_BYTES_MAX && PASSWORD_FIELD.test(request.body.toString('latin1'))
-  return hasPassword || LOGIN_PATH.test(request.target) || setsFirstCookie(request, response)
+  return hasPassword(request) || LOGIN_PATH.test(request.target) || setsFirstCookie(request, response)
 }
 
 /** True for a login beyond doubt. A registration, which may hand out a cookie too, has another path. */
 export function opensSession(request: HttpRequest, response: HttpResponse): boolean {
-  return (
-    /^[^?]*(log[-_]?(in|on)|sign[-_]?in)\b/i.test(request.target) && valuesOf(response.headers, 'set-cookie').length > 0
-  )
+  return LOGIN_PAGE.test(request.target) && hasPassword(request) && valuesOf(response.headers, 'set-cookie').length > 0
 }
