@@ -105,16 +105,6 @@ describe('a server with no options', skipFor(findTracingLack()), () => {
     expect(fileOf('count')).toBe('3')
   })
 
-  it('lets a server that saves only by the hour do so before a restart', async () => {
-    const setup = `count = fs.existsSync('count') ? Number(fs.readFileSync('count')) : 0
-      setInterval(() => fs.writeFileSync('count', String(count)), 3 * 3600e3)
-      setInterval(() => {}, 1000)`
-    const { ask, send, fileOf } = await open(setup, "method === 'POST' ? ++count : count")
-    await ask('GET /', 'POST /', 'POST /')
-    await send([], { renews: true })
-    expect([fileOf('count'), await ask('POST /')]).toEqual(['2', ['200 3']])
-  })
-
   it('keeps a page out of the result, which tells only its status and when the server has started', async () => {
     const [one, other] = [await open('', "'1 ' + ++count"), await open('', "'2 ' + ++count")]
     const local = 'GET /\nhp-local: 1\n'
@@ -126,6 +116,20 @@ describe('a server with no options', skipFor(findTracingLack()), () => {
     const [stayed, restarted] = [await one.send([local]), await other.send([local], { continues: false })]
     expect([stayed.answers, pagesOf(stayed)]).toEqual([[first.answers[0]], ['200 1 3']])
     expect(restarted.answers).not.toEqual(stayed.answers)
+  })
+
+  it('leaves room for the answers of writes, and agrees on a page whatever its size and its tag', async () => {
+    const [one, other] = [
+      await open('', "'x'.repeat(method === 'GET' ? 5e6 : 2e6)"),
+      await open('', "(response.statusCode = method === 'GET' ? 206 : 200, 'x'.repeat(method === 'GET' ? 1 : 2e6))")
+    ]
+    const messages = [...Array<string>(6).fill('GET /\nhp-local: 1\n'), 'POST /\nhp-local: 1\n']
+    const [first, second] = [await one.send(messages), await other.send(messages)]
+    expect(first.answers.map((each) => each.slice(0, 99))).toEqual(second.answers.map((each) => each.slice(0, 99)))
+    expect(first.answers[6]?.length).toBeGreaterThan(2e6)
+    const heads = first.outcome.localOutputs?.map((each) => each.toString('latin1', 0, 8))
+    expect(heads).toEqual([...Array(5).fill('HTTP 200'), 'HTTP 503'])
+    expect(`${first.outcome.localOutputs?.[5]}`).toContain('hp-length: 5000000')
   })
 
   it('keeps an unsaved write when another request writes beside the code, or computes for too long', async () => {

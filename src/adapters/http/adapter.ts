@@ -103,6 +103,9 @@ export class HttpAdapter {
     if (readOnly) this.#reader.noteState(version, running.facts?.changed)
     const given = readRequest(message.bytes)
     const isHead = readOnly && given.method === 'GET' && headerOf(given.headers, AS_HEAD[0]) === AS_HEAD[1]
+    // Nodes of release 0.13 know no local outputs.
+    const mayBeLocal = running.facts?.httpRefusals === 1 && isMeantToRead(this.#options.reads, given)
+    const isLocal = mayBeLocal && headerOf(given.headers, LOCAL) !== undefined
     const requestWith = (...last: Header[]): HttpRequest => {
       const agreed: Header[] = [
         ['hp-user', user],
@@ -113,8 +116,7 @@ export class HttpAdapter {
       return {
         ...given,
         upload,
-        // Nodes of release 0.13 know no local outputs.
-        isLocal: running.facts?.httpRefusals === 1 && headerOf(given.headers, LOCAL) !== undefined,
+        isLocal,
         ...(isHead && { method: 'HEAD' }),
         headers: headersForServer(given.headers, [...callerHeaders(given.headers, ledger.unl), ...agreed], verbatim)
       }

@@ -2,11 +2,9 @@
  * Builds the answer to an HTTP message: either the server's response with its headers filtered, or the adapter's own
  * error response.
  */
-import { writeFileSync } from 'node:fs'
 import { Refusal } from '../../sdk/node/api.ts'
 import { running } from '../../sdk/node/ledger-secrets.ts'
 import { measureOutput, roomForAnswer } from '../budget.ts'
-import { TO_NODE } from '../undo-request.ts'
 import type { Miss, Received } from './exchange.ts'
 import { agreeableHeaders, headerOf, hostOf } from './headers.ts'
 import {
@@ -15,7 +13,6 @@ import {
   HEAD_LENGTH,
   type Header,
   type HttpRequest,
-  LOCAL,
   parseResponse,
   RESPONSE_BYTES_MAX
 } from './message.ts'
@@ -36,21 +33,6 @@ export function refuse(status: number, text: string, ...headers: Header[]): Buff
   const response = ownResponse(status, text, ...headers)
   if (running.facts?.httpRefusals === 1) throw new Refusal(response.toString())
   return response
-}
-
-/**
- * Sends a response to this node alone, and returns the answer that stands for it in the ledger. A page may differ between
- * nodes, as one that lists a Go map does, and even a cached one's tag may fit only some.
- *
- * @param start the ledger that has started the server. A node whose server lacks the others' memory is outvoted for it.
- */
-export function keepLocal(message: Buffer, status: number, index: number, start: string): Buffer {
-  writeFileSync(TO_NODE, Buffer.concat([Buffer.from(`local - ${message.length}\n`), message]))
-  const headers: Header[] = [
-    [LOCAL, `${index}`],
-    ['hp-server-start', start.slice(0, 16)]
-  ]
-  return encodeResponse({ status: status === 304 ? 200 : status, headers, body: Buffer.of() })
 }
 
 export function describeMiss(miss: Miss, timeout: number): [status: number, text: string] {

@@ -18,7 +18,6 @@
 import { realpathSync, rmSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { HABITS_FILE } from '../../base/model/times-file.ts'
-import { running } from '../../sdk/node/ledger-secrets.ts'
 import { marks } from '../../sdk/node/marks.ts'
 import { runningNow } from '../../sdk/node/running-clock.ts'
 import type { LedgerBudget } from '../budget.ts'
@@ -35,10 +34,11 @@ import { withAgreedSource } from './connection.ts'
 import { exchange, ledgerHooks } from './exchange.ts'
 import { FileTimes, RECORD_WRITTEN } from './file-times.ts'
 import { LateWrites, mustSave, STAYS_BUSY } from './late-writes.ts'
+import { LocalPages } from './local-pages.ts'
 import { type HttpRequest, parseResponse } from './message.ts'
 import { NormalisedFiles } from './normalised-files.ts'
 import { ProfilingRun } from './profiling-run.ts'
-import { describeMiss, keepLocal, ownResponse, refuse, toMessage } from './responses.ts'
+import { describeMiss, ownResponse, refuse, toMessage } from './responses.ts'
 import { type Run, runOnNode } from './runs.ts'
 import { StartFailure, WebServer } from './server.ts'
 import { findFreePort } from './shared-loopback.ts'
@@ -92,6 +92,7 @@ export class LedgerServer {
   readonly #run: Run
   readonly #logs: StateLogs
   readonly #times: FileTimes
+  readonly #pages = new LocalPages()
   #server: WebServer | null = null
   /**
    * True if the server's start has written to the state, and the network is too old for coordinated restarts. Every
@@ -108,9 +109,6 @@ export class LedgerServer {
   #hasStayed = false
   /** How many requests of this ledger have run out of time on a server that has stayed. */
   #timeouts = 0
-  #localOutputs = 0
-  /** The hash of the ledger that has started the server. */
-  #startedIn = ''
 
   constructor(words: readonly string[], options: AdapterOptions, stateDir: string, folder: string) {
     this.words = words
@@ -301,15 +299,16 @@ export class LedgerServer {
     if (stray !== null) return await this.#fail({ kind: 'other', status: 502, text: describeStray(stray) }, beganNs)
     if (hasChangedUploads()) return await this.#fail({ kind: 'other', status: 502, text: UPLOADS_CHANGED }, beganNs)
     if (hasWrittenRecord()) return await this.#fail({ kind: 'other', status: 502, text: RECORD_WRITTEN }, beganNs)
-    const refusal = budget.book(user, result)
+    const response = parseResponse(result)
+    const answer = request.isLocal ? this.#pages.send(result, response) : result
+    const refusal = budget.book(user, answer)
     if (refusal !== null && this.#hasPast) return keepEffect(502, 'the response is too large for its ledger')
     if (refusal !== null) return await this.#fail({ kind: 'other', status: 503, text: refusal }, beganNs)
-    const response = parseResponse(result)
     let hasWritten: boolean | undefined
     const isSaved = () => (hasWritten ??= this.#changes.findDataSince(beganNs) !== null)
     this.#late.noteResponse(request, response.status, beganNs, isSaved)
     this.#staying.noteResponse(request, response, isSaved)
-    return request.isLocal ? keepLocal(result, response.status, this.#localOutputs++, this.#startedIn) : result
+    return answer
   }
 
   /** True if the server has a past, and can go on after a request without a valid response. */
@@ -361,7 +360,7 @@ export class LedgerServer {
     })
     this.#server = server
     this.#hasStayed = false
-    this.#startedIn = running.facts?.lcl ?? ''
+    this.#pages.noteStart()
     this.#staying.noteStart()
     try {
       if (!(await server.waitForStart(this.options.timeout * 1000)))
@@ -422,7 +421,8 @@ export class LedgerServer {
     this.#times.endLedger()
     this.#late.endLedger()
     this.#hasStayed = true
-    this.#timeouts = this.#localOutputs = 0
+    this.#pages.endLedger()
+    this.#timeouts = 0
     if (this.#server !== null) this.#normalised.expect(entries)
     this.#restsSinceNs = fileClock() + 1n
   }

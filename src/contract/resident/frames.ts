@@ -146,6 +146,7 @@ export class AnswerReader {
   readonly #events: Bytes | null
   readonly #takesPrivateEvents: boolean
   #outputBytes = 0
+  #localBytes = 0
   #writeBytes = 0
   #sqliteVersion: Bytes | undefined
   #note: Bytes | undefined
@@ -271,7 +272,10 @@ export class AnswerReader {
   #admitLocal(bytes: number): Bytes {
     if (this.#local === null || this.#local.length === LOCAL_FRAMES_MAX)
       throw new FrameFault('it wrote a malformed frame')
-    this.#countOutput(bytes)
+    const { ledgerOutputBytes } = this.#limits
+    this.#localBytes += bytes
+    if (this.#localBytes > ledgerOutputBytes)
+      throw new FrameFault(`limit of ${ledgerOutputBytes} bytes of local outputs`)
     const body = new Bytes(Buffer.allocUnsafe(bytes))
     this.#local.push(body)
     return body

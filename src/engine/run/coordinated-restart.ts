@@ -168,6 +168,7 @@ export class CoordinatedRestart {
    * @param isAlone this node is the only validator
    */
   async askOnArrival({ seq, timeMs }: LedgerHeader, isAlone = false): Promise<void> {
+    if (!this.#options.runner.needsCoordinatedRestart) this.hasOwnServer = false
     if (this.#arrivedMs === null || timeMs < this.#arrivedMs || seq !== this.#options.ledgers.tip().seq) return
     this.#arrivedMs = null
     if (isAlone) this.hasOwnServer = false

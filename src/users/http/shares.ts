@@ -15,6 +15,8 @@ import { HttpError } from './errors.ts'
 const REMEMBERED = 65_536
 /** A WebSocket's handshake costs the node about as much as this many HTTP requests. */
 const CALLS_PER_CONNECTION = 20
+/** Over HTTP/2, a browser asks for up to 250 parts of a page at once. */
+const PAGE_FACTOR = 4
 
 /** The rate limiters that HTTP shares with WebSockets. */
 export interface SharedRates {
@@ -66,15 +68,16 @@ export class HttpShares {
     this.#known.touch(name, () => true)
   }
 
-  /** Charges a message to the account's rate, and occupies one of its concurrency slots while `work` runs. */
-  async withPlace<T>(account: string, work: () => Promise<T>): Promise<T> {
-    const { connectionsPerUser, messagesPerMinute } = this.#limits
+  /** Charges a message to the account's rate, unless it is a page, and occupies one of its concurrency slots while `work` runs. */
+  async withPlace<T>(account: string, work: () => Promise<T>, isPage = false): Promise<T> {
+    const { messagesPerMinute } = this.#limits
+    const connectionsPerUser = this.#limits.connectionsPerUser * (isPage ? PAGE_FACTOR : 1)
     const who = 'one user, or the unsigned callers of one address,'
     if (this.#waiting.of(account) >= connectionsPerUser)
       throw tooMany(
         `${who} may have ${connectionsPerUser} unanswered requests (pubmaxuserconns): wait for answers, or send many messages in one signed batch`
       )
-    const waitMs = this.#shared.pacer.take(account)
+    const waitMs = isPage ? 0 : this.#shared.pacer.take(account)
     if (waitMs > 0)
       throw tooMany(
         `${who} may send ${messagesPerMinute} messages a minute (pubmaxcpm): wait as long as Retry-After says`,

@@ -241,8 +241,14 @@ describe('a read that the adapter defers', () => {
     ['GET', 'the response of the ledger', ['HTTP 401'], 401],
     ['GET', "the server's own 503", ['HTTP 503', 'HTTP 200'], 503],
     ['GET', 'the success of a read if the ledger has no response', ['HTTP 502', 'HTTP 200\nset-cookie: a=1'], 200],
-    ['GET', 'a download that is too large for a ledger', ['HTTP 502', DEFERRED, `HTTP 200\n\n${'x'.repeat(1e6)}`], 200],
-    ['GET', 'no login page in its place', ['HTTP 502', DEFERRED, 'HTTP 200\n\nplease log in'], 502],
+    [
+      'GET',
+      'a download for which its ledger had no room',
+      ['HTTP 503\nhp-length: 4', DEFERRED, 'HTTP 200\n\nfile'],
+      200
+    ],
+    ['GET', 'no page of another length', ['HTTP 503\nhp-length: 4', DEFERRED, 'HTTP 200\n\nlog in'], 503],
+    ['GET', 'no login page in its place', ['HTTP 502', DEFERRED, `HTTP 200\n\n${'x'.repeat(1e6)}`], 502],
     ['GET', 'no refusal of a read', ['HTTP 502', 'HTTP 401'], 502],
     ['GET', 'no page of a read that may have written', ['HTTP 502', 'HTTP 200\nhp-adapter: wrote state'], 502],
     ['HEAD', 'the head of a GET if the server lacks HEAD', ['HTTP 501', 'HTTP 501', 'HTTP 200\n\npage'], 200],
@@ -251,6 +257,11 @@ describe('a read that the adapter defers', () => {
     const { sent } = await call(`${method} /a`, { answers: [DEFERRED, ...answers], parts: { node } })
     expect(sent[0]).toBe(status)
     expect(sent[1]).not.toHaveProperty('set-cookie')
+  })
+
+  it("gets the server's refusal of HEAD with a session, and not the head of a page for logged-out users", async () => {
+    const answers = [DEFERRED, 'HTTP 501', 'HTTP 501', 'HTTP 200\n\nplease log in']
+    expect((await call('HEAD /a', { headers: { cookie: 'id=1' }, answers, parts: { node } })).sent[0]).toBe(501)
   })
 
   it('gets the local output that its answer names, unless a repetition or this node needs an agreed one', async () => {

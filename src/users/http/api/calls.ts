@@ -44,8 +44,10 @@ export interface RequestOptions {
   fingerprint?: Uint8Array
   /** Set if the caller cannot repeat the request with the node's key. It says what to do instead. */
   remedy?: string
-  /** Whose rate the request counts for, in place of the caller's address. Null if the caller has another bound. */
-  account?: string | null
+  /** Whose rate the request counts for, in place of the caller's address. */
+  account?: string
+  /** More pages may wait than other requests, and the caller bounds their rate. */
+  isPage?: boolean
 }
 
 export type AnsweredBatch = Answered & SignedBatch
@@ -89,8 +91,7 @@ export class HttpCalls {
     const { isRaw = false, wantsReceipts = false, fingerprint, remedy, key = createRetryKey(now(), false) } = options
     if (remedy === undefined) exchange.setHeader('Idempotency-Key', key.text)
     const account = integration?.publicKey ?? options.account ?? exchange.address
-    const withPlace = (work: () => Promise<AnsweredBatch>) =>
-      options.account === null ? work() : exchange.shares.withPlace(account, work)
+    const withPlace = (work: () => Promise<AnsweredBatch>) => exchange.shares.withPlace(account, work, options.isPage)
     if (integration !== undefined) {
       const request = { message, isRaw, key, fingerprint, wantsReceipts }
       return await withPlace(() => this.requestAs(exchange, integration, request, remedy))

@@ -46,8 +46,6 @@ const START_PAUSE_MS = 100
 const WITHOUT_HEAD = [404, 405, 501]
 /** The adapter's status for a response that is too large, or no valid one. */
 const NO_RESPONSE = 502
-/** No page that asks for a login is this large. */
-const DOWNLOAD_BYTES_MIN = 256 * 1024
 /** A page that has written nothing is served as a read if no ledger closes in this time. */
 const CLOSE_MS = 5000
 /** Ends the keys that the node gives to reads. A repetition skips the read, which would see its first attempt's write. */
@@ -107,7 +105,7 @@ function sendPage({ spooled }: AdapterParts, { exchange }: Call, page: HttpRespo
  * with the caller's key must find it in the ledger, or this node expects to be outvoted.
  *
  * A server for reads lacks the other one's memory, and may show a user as logged out. So if no ledger answers, it stands in
- * only where the adapter had merely spared it a start, where the caller accepts stale data, and with a large download.
+ * only where the adapter had merely spared it a start, where the caller accepts stale data, and with a download for which the ledger had no room.
  */
 async function finishDeferred(parts: AdapterParts, call: Call, given: HttpRequest, readPart: ReadPart): Promise<void> {
   const { exchange } = call
@@ -116,30 +114,31 @@ async function finishDeferred(parts: AdapterParts, call: Call, given: HttpReques
   budget.borrow(BUDGET.perRequest + encodeRequest(given).length)
   const isLocal = call.key === undefined && !parts.server.isAlone()
   const route: Header[] = isLocal ? [...call.route, [LOCAL, '1']] : call.route
-  // A page has dozens of parts, so the budget takes the place of the rates of messages.
-  const running = request(parts, { ...call, route }, given.body, {
-    account: null,
-    ...(!call.key && { remedy: 'ask again' })
-  })
+  const options = { account: `pages of ${exchange.address}`, isPage: true, ...(!call.key && { remedy: 'ask again' }) }
+  const running = request(parts, { ...call, route }, given.body, options)
   running.then(
-    (answer) => budget.borrow(isLocal ? 0 : (answer?.payload.length ?? 0)),
+    (answer) => budget.borrow((isLocal ? BUDGET.perLocalByte : 1) * (answer?.payload.length ?? 0)),
     (error: unknown) => isVoid(error) && budget.borrow(BUDGET.perVoid)
   )
   const agreed = await unlessHalted(parts, running)
-  const status = agreed === null || agreed.kind === 'error' ? NO_RESPONSE : toResponse(agreed).status
-  const lacksHead = exchange.method === 'HEAD' && WITHOUT_HEAD.includes(status)
-  if (status !== NO_RESPONSE && !lacksHead) return await send(exchange, agreed)
+  const response = agreed === null || agreed.kind === 'error' ? null : toResponse(agreed)
+  const status = response?.status ?? NO_RESPONSE
+  const isHead = exchange.method === 'HEAD'
+  const lacksHead = isHead && WITHOUT_HEAD.includes(status) && !hasCredentials(given)
+  /** Of a body for which the ledger had no room. */
+  const length = status === 503 && !isHead ? headerOf(response?.headers ?? [], HEAD_LENGTH) : undefined
+  if (status !== NO_RESPONSE && !lacksHead && length === undefined) return await send(exchange, agreed)
   let answer = await readFirst(call, readPart, lacksHead || acceptsStale(exchange) ? [] : [[MAY_DEFER, 'maybe']])
   const needsMemory = hasHeader(answer, DEFERRED)
   if (needsMemory) answer = agreed === null ? null : await readFirst(call, readPart)
   const page = answer === null || answer.kind === 'error' ? null : toResponse(answer)
+  if (page === null || !isSuccess(page) || readMarks(page).cause === 'state') return await send(exchange, await running)
   // If this server answers HEAD itself, the other one has meant its refusal.
-  const isContradicted = lacksHead && page !== null && headerOf(page.headers, HEAD_LENGTH) !== undefined
-  const mayBeLoggedOut = needsMemory && page !== null && page.body.length < DOWNLOAD_BYTES_MIN
-  if (page === null || !isSuccess(page) || readMarks(page).cause === 'state' || isContradicted || mayBeLoggedOut)
-    return await send(exchange, await running)
+  const isContradicted = lacksHead && headerOf(page.headers, HEAD_LENGTH) !== undefined
+  const isSameDownload = findPart(page.headers) !== null || `${page.body.length}` === length
+  if (isContradicted || (needsMemory && !isSameDownload)) return await send(exchange, agreed)
   // A server that does not know the caller's session may replace or delete its cookie.
-  const headers = page.headers.filter(([name]) => name !== 'set-cookie' || (lacksHead && !hasCredentials(given)))
+  const headers = page.headers.filter(([name]) => name !== 'set-cookie' || lacksHead)
   await sendPage(parts, call, { ...page, headers }, readPart)
 }
 

@@ -17,6 +17,8 @@ export const BUDGET = {
   burst: 256 * MIB,
   perSecond: MIB / 8,
   perRequest: 2048,
+  /** A local output is not stored, but takes room in its ledger's execution. */
+  perLocalByte: 1 / 64,
   /** A request on which the nodes differ restarts all their servers. */
   perVoid: 4 * MIB,
   /** Mere cookies get a ledger only while half of the budget is left, and never take from this part. */
