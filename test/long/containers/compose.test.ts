@@ -1,7 +1,7 @@
 /** Follows docs/containers.md with cfg/container on Docker's engine. It is one scenario, whose tests build on each other. */
-import { writeFile } from 'node:fs/promises'
+import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFailed, onTestFinished } from 'vitest'
 import { buildRelease, PREVIOUS_RELEASE } from '../../helpers/old-release.ts'
 import { failAfterFailure } from '../../helpers/scenario.ts'
 import { CLI, type Docker, startDocker } from './docker.ts'
@@ -43,6 +43,10 @@ describe('Compose', { ...NEEDS_LAB, timeout: 1_200_000 }, () => {
       COPY package.json /opt/hp-p2p
       USER node`
     await writeFile(join(docker.previous, 'cfg/container/Containerfile'), recipe)
+    // That release refuses a key that only today's template has.
+    const json = join(docker.project, 'contract.json')
+    const { privateevents: _, ...known } = JSON.parse(await readFile(json, 'utf8'))
+    await writeFile(json, JSON.stringify(known))
   }
 
   beforeAll(async () => {
@@ -50,7 +54,11 @@ describe('Compose', { ...NEEDS_LAB, timeout: 1_200_000 }, () => {
     docker = await startDocker(lab)
   }, 1_800_000)
 
-  beforeEach(failAfterFailure)
+  beforeEach((context) => {
+    failAfterFailure(context)
+    // Compose itself says only that a container is unhealthy.
+    onTestFailed(async () => console.error((await lab.attempt(['docker', 'compose', 'logs', '--tail=30'])).output))
+  })
 
   afterAll(() => lab?.remove(), 300_000)
 
