@@ -62,6 +62,12 @@ describe('from the first line of the program', () => {
   })
 })
 
+it('a node that has a cache adds to it only after a minute, when it has caught up', () => {
+  const before = "globalThis.setTimeout = (keep, ms) => ({ unref: () => keep.name === 'keep' && console.log(ms) })"
+  const waitMs = () => Number(start('', { before, command: 'run' }).out)
+  expect([waitMs(), waitMs()]).toEqual([10_000, 60_000])
+})
+
 describe('a bad cache costs one slow start', () => {
   const WATCH = `
     const vm = require('node:vm')

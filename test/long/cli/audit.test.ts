@@ -131,11 +131,12 @@ it('two wrong keys hold up no ledger, and a replay says which messages it lacks'
   await cluster.waitUntil('a later ledger', async () => (await ask(first, 'hello')) === 'hello')
   const audit = await startAudit(first)
   await cluster.stopAll()
-  const { ok, findings } = await audit.replay()
+  const { ok, findings, notes } = await audit.replay()
   expect([ok, findings]).toEqual([
     false,
     [{ seq: expect.any(Number), verdict: 'partyLine', lines: [expect.stringContaining('only `collect` and `median`')] }]
   ])
+  expect(notes.join(), 'the cause is known').not.toContain('a program that was replaced')
   expectConfirmed(await audit.replay('--to', `${(findings[0]?.seq ?? 0) - 1}`), 3)
 })
 
