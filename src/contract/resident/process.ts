@@ -58,7 +58,7 @@ export class ResidentProcess {
    */
   onData: ((chunk: Buffer) => void) | null = null
   /** Awaiting `ended` in each execution would keep all of them in memory until the program's end. */
-  onEnded: (exit: Exit | Error) => void = () => {}
+  #onEnded: (exit: Exit | Error) => void = () => {}
   isAdapter = false
   /** Resolves when all processes are gone and all that they wrote is read. */
   readonly ended: Promise<Exit | Error>
@@ -101,7 +101,7 @@ export class ResidentProcess {
     const options = { fd: fds[1], writable: false, onread: { buffer, callback } }
     this.#fromContract = new Socket(options).on('error', () => {})
     this.ended = this.#follow().catch(toError)
-    void this.ended.then((exit) => this.onEnded(exit))
+    void this.ended.then((exit) => this.#onEnded(exit))
   }
 
   /** Throws ContractError 'start-failed'. */
@@ -150,6 +150,12 @@ export class ResidentProcess {
 
   get hasMarks(): boolean {
     return this.#marks !== null
+  }
+
+  /** V8 would put a function that is assigned where it is written into the old generation, with its whole execution. */
+  listen(onEnded: (exit: Exit | Error) => void, onData: (chunk: Buffer) => void): void {
+    this.#onEnded = onEnded
+    this.onData = onData
   }
 
   /** Empties the file of marks for the next execution. Returns it, and whether the program has ever written to it. */

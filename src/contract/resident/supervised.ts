@@ -27,8 +27,7 @@ export function asExecution(
   write: () => Promise<void>
 ): RunningContract {
   const ended = new Promise<Exit | Error>((resolve) => {
-    process.onEnded = resolve
-    process.onData = (chunk) => {
+    process.listen(resolve, (chunk) => {
       try {
         let rest = chunk
         for (const reader of readers) {
@@ -47,7 +46,7 @@ export function asExecution(
         process.kill()
         resolve(toError(error))
       }
-    }
+    })
   })
   return {
     measure: (max) => process.measure(max),

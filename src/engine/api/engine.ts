@@ -26,6 +26,7 @@ import type {
   PublicKey,
   UserOutput
 } from '../../base/model/index.ts'
+import type { Signal } from '../../base/util/light-signal.ts'
 import type { NodeConfig } from '../../config/index.ts'
 import type { Execution } from '../../contract/index.ts'
 import type { Network } from '../../network/index.ts'
@@ -80,7 +81,7 @@ export interface Engine {
    *
    * @param isLong the holder may take minutes, and cannot start over
    */
-  leaseState(needed: Position, signal: AbortSignal, isLong?: boolean): Promise<Lease>
+  leaseState(needed: Position, signal: Signal, isLong?: boolean): Promise<Lease>
   /** Takes what an adapter has printed during a read, so that the status can warn of a lost write. */
   noteAdapterRead(printed: string, execution: Execution): void
 

@@ -5,8 +5,9 @@ import ipaddr from 'ipaddr.js'
  * addresses are grouped by /64 network, because one host owns a whole /64.
  */
 export function addressGroupOf(address: string): string {
+  if (!address.includes(':')) return address
   const [bare = ''] = address.split('%', 1)
-  if (!bare.includes(':') || !ipaddr.IPv6.isValid(bare)) return address
+  if (!ipaddr.IPv6.isValid(bare)) return address
   const parsed = ipaddr.IPv6.parse(bare)
   if (parsed.isIPv4MappedAddress()) return parsed.toIPv4Address().toString()
   return `${parsed.toNormalizedString().split(':', 4).join(':')}::/64`

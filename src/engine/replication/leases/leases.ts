@@ -1,6 +1,7 @@
 /** Joins the pool of replicas to the programs that read them, which a higher layer builds after the engine. */
 
 import type { Logger } from 'pino'
+import type { Signal } from '../../../base/util/light-signal.ts'
 import type { StateStore } from '../../../storage/state/index.ts'
 import type { Lease, Position, StateReaders } from '../../api/data.ts'
 import type { AgreedState } from '../execution/agreed-state.ts'
@@ -21,7 +22,7 @@ export class Leases {
     this.#pool = new ReplicaPool({ ...this.options, ...readers })
   }
 
-  lease(needed: Position, signal: AbortSignal, isLong?: boolean): Promise<Lease> {
+  lease(needed: Position, signal: Signal, isLong?: boolean): Promise<Lease> {
     return this.#pool?.lease(needed, signal, isLong) ?? Promise.reject(new Error('no readers are attached'))
   }
 

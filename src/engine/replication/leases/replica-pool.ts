@@ -9,6 +9,7 @@
  */
 
 import type { Logger } from 'pino'
+import type { Signal } from '../../../base/util/light-signal.ts'
 import { pause } from '../../../base/util/pause.ts'
 import { messageOf } from '../../../base/util/thrown.ts'
 import {
@@ -100,10 +101,10 @@ export class ReplicaPool {
    * @param isLong the holder may take minutes and cannot start over. It never gets the snapshot, and its replica does
    *   not count against `replicasMax`, so that reads need not wait for it.
    */
-  lease(needed: Position, signal: AbortSignal, isLong = false): Promise<Lease> {
+  lease(needed: Position, signal: Signal, isLong = false): Promise<Lease> {
     return new Promise((resolve, reject) => {
       signal.throwIfAborted()
-      const onAbort = (): void => waiter.settle(signal.reason)
+      const onAbort = (): void => waiter.settle(signal.reason as Error)
       const waiter: Waiter = {
         needed,
         isLong,

@@ -16,6 +16,8 @@ import { join } from 'node:path'
 import type { Logger } from 'pino'
 import { splitOutput } from '../../../base/codec/index.ts'
 import type { ConsensusConfig, Genesis, Hash, PublicKey } from '../../../base/model/index.ts'
+import { setActiveTimeout } from '../../../base/util/active-clock.ts'
+import type { Signal } from '../../../base/util/light-signal.ts'
 import { messageOf } from '../../../base/util/thrown.ts'
 import { contractPaths, type NodeConfig } from '../../../config/index.ts'
 import { DEFAULT_READS } from '../../../config/user-limits.ts'
@@ -285,7 +287,7 @@ export class ContractReads implements Reads {
     await Promise.allSettled(this.#borrowers)
   }
 
-  #lease(needed: Position, signal: AbortSignal, isLong = false): Promise<Lease> {
+  #lease(needed: Position, signal: Signal, isLong = false): Promise<Lease> {
     return this.#options.engine.leaseState(needed, signal, isLong).catch((error: unknown) => {
       throw isStateError(error, 'unavailable') ? new ReadError('unavailable', error.message) : error
     })
@@ -323,7 +325,7 @@ export class ContractReads implements Reads {
     // A server's reads form no groups, so a crowd waits in the queue, while each turn waits only briefly for a runner.
     const isLate = this.#wasServer && jobs.some(({ askedMs }) => performance.now() - askedMs > RUNNER_LIMITS.patienceMs)
     const queuedMs = performance.now() - Math.max(...jobs.map(({ askedMs }) => askedMs))
-    const run = { ...turn, isLate, queuedMs }
+    const run = Object.assign(turn, { isLate, queuedMs })
     try {
       const isStale = mayLackLedgers && this.cutOff !== null
       let answers = await serve(run)
@@ -434,7 +436,7 @@ export class ContractReads implements Reads {
   async #execute(
     runner: Reader,
     execution: Execution & { config: ConsensusConfig },
-    signal: AbortSignal,
+    signal: Signal,
     startMs: number
   ): Promise<ExecutionOutcome | null> {
     if (signal.aborted) return null
@@ -445,13 +447,13 @@ export class ContractReads implements Reads {
     const kill = (): void => runner.kill('the read was cancelled')
     const budget = budgetOf(execution.config, (execution.program ?? config.contract).settings)
     const groupMs = Math.min(GROUP_LIMITS.timeoutMs + startMs, budget?.ms ?? Number.POSITIVE_INFINITY)
-    const timer = execution.following?.length ? setTimeout(() => runner.kill('slow'), groupMs) : undefined
+    const endLimit = execution.following?.length ? setActiveTimeout(() => runner.kill('slow'), groupMs) : undefined
     const ending = this.#isServer(execution) ? this.#stopping.signal : signal
     ending.addEventListener('abort', kill)
     try {
       return await runner.execute(execution)
     } finally {
-      clearTimeout(timer)
+      endLimit?.()
       ending.removeEventListener('abort', kill)
     }
   }

@@ -19,11 +19,15 @@ export const GROUP_LIMITS = {
 export class GroupSize {
   current = 1
 
-  /** The size at most doubles or halves, because one quick read or one slow start says little about the next. */
+  /**
+   * The size at most doubles or halves, because one quick read or one slow start says little about the next. On a busy
+   * machine, any group may wait for a processor. Smaller ones would only cost more, so a slight delay takes off one read.
+   */
   succeeded(reads: number, durationMs: number, queuedMs = 0): void {
     const aimMs = Math.max(GROUP_LIMITS.aimMs, Math.min(queuedMs / 2, GROUP_LIMITS.backlogAimMs))
     const fitting = Math.floor((reads * aimMs) / durationMs)
-    this.current = Math.max(Math.ceil(this.current / 2), Math.min(fitting, 2 * this.current, GROUP_LIMITS.reads))
+    const least = durationMs > 2 * GROUP_LIMITS.aimMs ? Math.floor(this.current / 2) : this.current - 1
+    this.current = Math.max(1, least, Math.min(fitting, 2 * this.current, GROUP_LIMITS.reads))
   }
 
   /** An execution has failed, or the program is not resident. */

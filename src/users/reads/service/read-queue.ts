@@ -13,6 +13,7 @@
 import { setMaxListeners } from 'node:events'
 import type { PublicKey } from '../../../base/model/index.ts'
 import { setActiveTimeout } from '../../../base/util/active-clock.ts'
+import { LightSignal, type Signal } from '../../../base/util/light-signal.ts'
 import { restAfter } from '../../../base/util/pause.ts'
 import { COST_LIMITS, CostBook } from '../../../base/util/rates/cost-book.ts'
 import { READS_PER_USER, ReadError } from '../../index.ts'
@@ -46,7 +47,7 @@ export const QUEUE_LIMITS = {
 /** The turn of one read, or of a group of reads that share an execution. */
 export interface Turn {
   /** Aborted with a ReadError when all its reads are cancelled, or have waited too long. */
-  signal: AbortSignal
+  signal: Signal
   /** True for a suspect's read, which must not run in a program that serves other users. */
   isApart: boolean
   /** Ends the limit on waiting, because the contract starts. */
@@ -84,11 +85,12 @@ interface Read<Job, Answer> {
 
 interface Group<Job, Answer> {
   reads: Read<Job, Answer>[]
-  abort: AbortController
+  signal: LightSignal
   isApart: boolean
   beganMs: number
   /** When the contract started on it. */
   startedMs?: number
+  ended?: Promise<void>
 }
 
 interface Outcome<Answer> {
@@ -109,7 +111,8 @@ export class ReadQueue<Job, Answer> {
   readonly #options: ReadQueueOptions<Job, Answer>
   /** The users who have reads, in the order of their turns. */
   readonly #users = new Map<PublicKey, UserReads<Job, Answer>>()
-  readonly #running = new Map<Group<Job, Answer>, Promise<void>>()
+  /** The outgrown tables of a Map would keep the groups in memory until a full collection. */
+  #running: Group<Job, Answer>[] = []
   #waiting = 0
   #waitingBytes = 0
   #gap: NodeJS.Timeout | undefined
@@ -173,9 +176,9 @@ export class ReadQueue<Job, Answer> {
     clearTimeout(this.#rest)
     clearImmediate(this.#gathering)
     const waiting = [...this.#users.values()].flatMap((user) => user.waiting)
-    const running = [...this.#running.keys()].flatMap((group) => group.reads)
+    const running = this.#running.flatMap((group) => group.reads)
     for (const read of [...waiting, ...running]) this.#cancel(read, cancelled())
-    await Promise.all(this.#running.values())
+    await Promise.all(this.#running.map(({ ended }) => ended))
   }
 
   #checkReady({ job }: Read<Job, Answer>): string | null {
@@ -204,7 +207,7 @@ export class ReadQueue<Job, Answer> {
       this.#dequeue(read)
       this.#end(read)
       read.reject(error)
-    } else if (read.group.reads.every((each) => each.cancelled !== null)) read.group.abort.abort(error)
+    } else if (read.group.reads.every((each) => each.cancelled !== null)) read.group.signal.abort(error)
   }
 
   #end({ endWaitLimit, unlisten, user }: Read<Job, Answer>): void {
@@ -242,7 +245,8 @@ export class ReadQueue<Job, Answer> {
   #startNext(): void {
     for (let group = this.#takeTurn(); group !== null; group = this.#takeTurn()) {
       for (const read of group.reads) read.group = group
-      this.#running.set(group, this.#serve(group))
+      this.#running.push(group)
+      group.ended = this.#serve(group)
       clearTimeout(this.#fillTimer)
       this.#fillTimer = setTimeout(() => this.#endFillWait(), QUEUE_LIMITS.patienceMs)
       if (this.#options.isLedgerUnderWay()) this.#gap = setTimeout(() => this.#endGap(), QUEUE_LIMITS.gapMs)
@@ -265,19 +269,21 @@ export class ReadQueue<Job, Answer> {
   }
 
   #takeTurn(): Group<Job, Answer> | null {
-    const free = this.#options.concurrency - this.#running.size
+    const free = this.#options.concurrency - this.#running.length
     if (free === 0 || this.#waiting === 0 || this.#gap !== undefined) return null
     const groupOf = (reads: Read<Job, Answer>[], isApart: boolean): Group<Job, Answer> | null =>
-      reads.length === 0 ? null : { reads, isApart, abort: new AbortController(), beganMs: performance.now() }
+      reads.length === 0 ? null : { reads, isApart, signal: new LightSignal(), beganMs: performance.now() }
     if (free > 1) return groupOf(this.#takeSuspect(), true) ?? groupOf(this.#takeGroup(free), false)
     // A suspect gets the last slot only if it is the node's only one, and nobody else wants it.
-    return groupOf(this.#takeGroup(free), false) ?? (this.#running.size > 0 ? null : groupOf(this.#takeSuspect(), true))
+    return (
+      groupOf(this.#takeGroup(free), false) ?? (this.#running.length > 0 ? null : groupOf(this.#takeSuspect(), true))
+    )
   }
 
   /** Takes one read of the suspect with the least debt, so that an honest user with bad luck passes an attacker. */
   #takeSuspect(): Read<Job, Answer>[] {
     if (this.#rest !== undefined || !this.#offenders.hasSuspects) return []
-    for (const { isApart } of this.#running.keys()) if (isApart) return []
+    if (this.#running.some(({ isApart }) => isApart)) return []
     let best: { read: Read<Job, Answer>; debt: number } | null = null
     for (const user of this.#users.values()) {
       // Whole seconds make the keys of one address equal, so that they keep their order.
@@ -308,7 +314,7 @@ export class ReadQueue<Job, Answer> {
       if (this.#costs.estimate(user.key) > COST_LIMITS.shareMs) {
         // Keys cost nothing, so slowness is tracked by address. Slow reads get neither the last slot nor a place in a
         // group.
-        if (reads.length > 0 || (free === 1 && this.#running.size > 0)) continue
+        if (reads.length > 0 || (free === 1 && this.#running.length > 0)) continue
         read.isAlone = true
       }
       bytes += read.bytes
@@ -332,17 +338,17 @@ export class ReadQueue<Job, Answer> {
   /** A turn that has already run for long will not end soon, and no suspect's runner serves anybody else. */
   #expectsFreeRunner(): boolean {
     const sinceMs = performance.now() - QUEUE_LIMITS.patienceMs
-    return this.#running.keys().some(({ isApart, beganMs }) => !isApart && beganMs > sinceMs)
+    return this.#running.some(({ isApart, beganMs }) => !isApart && beganMs > sinceMs)
   }
 
   /** Also true for a new key if those of its address hold all other slots, in which their first reads might hang. */
   #holdsSlot({ key, running }: UserReads<Job, Answer>): boolean {
     if (running > 0) return true
     const origin = this.#offenders.originIfUnproven(key)
-    if (origin === null || this.#running.size === 0) return false
-    return this.#running
-      .keys()
-      .every(({ reads }) => reads.some(({ user }) => this.#offenders.originIfUnproven(user.key) === origin))
+    if (origin === null || this.#running.length === 0) return false
+    return this.#running.every(({ reads }) =>
+      reads.some(({ user }) => this.#offenders.originIfUnproven(user.key) === origin)
+    )
   }
 
   /** Records how a turn has ended whose contract had started. A fault of this node counts against nobody. */
@@ -359,18 +365,18 @@ export class ReadQueue<Job, Answer> {
   }
 
   async #serve(group: Group<Job, Answer>): Promise<void> {
-    const { reads, abort, isApart } = group
+    const { reads, signal, isApart } = group
     const started = (): void => {
       group.startedMs = performance.now()
       // A group may fail, and its reads then wait on. Its own time is short.
       if (reads.length === 1) reads[0]?.endWaitLimit()
     }
     const jobs = reads.map(({ job }) => job)
-    const outcome = await this.#options.serve(jobs, { signal: abort.signal, isApart, started }).then(
+    const outcome = await this.#options.serve(jobs, { signal, isApart, started }).then(
       (answers) => ({ answers, error: null }),
       (error: unknown) => ({ answers: null, error })
     )
-    this.#running.delete(group)
+    this.#running = this.#running.filter((other) => other !== group)
     const { startedMs } = group
     if (startedMs !== undefined) this.#judge(group, outcome, performance.now() - startedMs)
     // A group that has failed does not show whose read was at fault.

@@ -7,6 +7,7 @@
  * in the background, and the call takes whichever comes first. Runners that nobody has needed for a while end.
  */
 
+import type { Signal } from '../../../base/util/light-signal.ts'
 import type { ContractRunner } from '../../../contract/index.ts'
 
 export const RUNNER_LIMITS = {
@@ -31,7 +32,7 @@ interface Purpose {
 
 /** How a call waits for a busy runner. */
 export interface Waiting {
-  signal: AbortSignal
+  signal: Signal
   /** True if the call has used up its patience before it came here. */
   isLate?: boolean
   /** Uses the pool, without waiting, for a read that nobody awaits. It never rejects. */
