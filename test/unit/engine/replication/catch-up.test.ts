@@ -337,3 +337,36 @@ it('asks a peer that is some ledgers ahead for just those, and stores them toget
   await catchUp.stop()
   expect({ asked, syncs: tipsAtHandOver.size }).toEqual({ asked: [20], syncs: 1 })
 })
+
+it('asks no second peer for ledgers that only its own checks make slow', async () => {
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  const chain = makeChain(7)
+  const asked: string[] = []
+  let tip = 0
+  const catchUp = makeCatchUp({
+    tip: () => tip,
+    link: async () => ({
+      link: chain[tip - 1]?.ledger ?? ZERO,
+      config: {
+        ...GENESIS.config,
+        // The check of a certificate reads this.
+        get threshold() {
+          vi.advanceTimersByTime(200)
+          return GENESIS.config.threshold
+        }
+      }
+    }),
+    peersAt: () => ['first', 'second'],
+    fetch: async function* (peer) {
+      asked.push(peer)
+      for (const { ledger, certificate } of chain) yield encodeLedgerRecord(ledger, certificate, GENESIS.config.unl)
+    },
+    adopt: async ({ header }) => {
+      tip = header.seq
+    }
+  })
+  catchUp.hear(7, 'first')
+  await vi.runAllTimersAsync()
+  expect({ tip, asked }).toEqual({ tip: 7, asked: ['first'] })
+})
