@@ -8,6 +8,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { type Command, Option } from 'commander'
 import type { Logger } from 'pino'
 import { acquireNodeLock } from '../../base/system/directory-lock.ts'
+import { keepReturningFreeMemory } from '../../base/system/free-memory.ts'
 import { makeDurable } from '../../base/util/durable-file.ts'
 import { exists } from '../../base/util/files.ts'
 import { StrayErrors } from '../../base/util/stray-errors.ts'
@@ -154,6 +155,7 @@ async function runUntilStopped(dir: string, options: RunOptions): Promise<void> 
   if (config.overridden) log.info(`settings from the environment: ${config.overridden.map(variableOf).join(', ')}`)
   if (process.getuid?.() === 0) log[config.contract.sandbox.mode === 'off' ? 'warn' : 'info'](RUNS_AS_ROOT)
   await forgetFailure(dir)
+  keepReturningFreeMemory()
   const { startProcessNode } = await loadNode()
   for (;;) {
     const starting = startProcessNode(config, log, strayErrors)
