@@ -146,6 +146,15 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
     expect(fileOf('data')).toBe('/onenone/login/twoopen')
   })
 
+  it('awaits a write whose path merely contains the word of a login, beside one that saves at once', async () => {
+    const { ask, fileOf } = await open(ON_SIGTERM, "if (url === '/now') fs.writeFileSync('now', '')")
+    await ask('POST /one', 'POST /now')
+    for (const path of ['/catalog-in', '/design-index', '/sessions']) {
+      await ask(`POST ${path}`)
+      expect(fileOf('data')).toContain(path)
+    }
+  })
+
   it('is stopped for a write that renews its cookie, although the path looks like that of a login', async () => {
     const { ask, fileOf } = await open(
       ON_SIGTERM,
@@ -155,6 +164,7 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
     for (const [path, body] of [
       ['/catalog-in', 'pw=a'],
       ['/login/register', 'pw=a'],
+      ['/change-login', 'pw=a'],
       ['/wiki/Login', 'text=a']
     ]) {
       await ask(`POST ${path} ${body}`)

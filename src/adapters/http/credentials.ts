@@ -6,8 +6,8 @@ import type { Header, HttpRequest, HttpResponse } from './message.ts'
 
 const CREDENTIAL_HEADER = /cookie|auth|token|session|secret|api-?key|[-_]key$|^anki-sync$/
 const CREDENTIAL_FIELD = /[?&][\w.-]*(auth|token|session|sid|key)[\w.-]*=/i
-const LOGIN_PATH = /^[^?]*(log[-_]?(in|on|out)|sign[-_]?(in|out)|auth(?!or)|session|token)/i
-const LOGIN_PAGE = /^[^?]*[/_-](log[-_]?(in|on)|sign[-_]?in)(\.\w+|\/)?(\?|$)/i
+const LOGIN_PATH = /^[^?]*[/_.-](log[-_]?(in|on|out)|sign[-_]?(in|out)|auth(enticate)?|session|token)(?![a-z])/i
+const LOGIN_PAGE = /^[^?]*\/(log[-_]?(in|on)|sign[-_]?in)(\.\w+|\/(password)?)?(\?|$)/i
 const PASSWORD_FIELD = /(pass(word|wd|phrase)?|pwd?)(%5D|\])?("\s*:|=|"\r\n)/i
 const LOGIN_BYTES_MAX = 4096
 /** A shorter value is a preference or a counter, and no id. */
