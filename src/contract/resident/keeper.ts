@@ -165,7 +165,8 @@ function describeRestart(kept: Kept | null, context: RunContext): string {
   const { execution, spec } = context
   if (execution.undone?.length) return 'a request had to be undone: `hp-p2p logs` has its error'
   if (kept !== null && kept.spec.programHash !== spec.programHash) return 'its program has changed'
-  if (kept === null || !execution.continues) return 'an execution has failed, or its result was not agreed'
+  if (kept === null || !execution.continues)
+    return 'an execution has failed, or its result was not agreed, as after the return of this node'
   if (kept.process.isLarge) return 'it holds three quarters of `contractmemory` or `sandboxtmpbytes`'
   if (kept.process.endCause !== null) return kept.process.endCause
   if (execution.renews)
