@@ -121,7 +121,7 @@ describe('a server with no options', skipFor(findTracingLack()), () => {
   it('leaves room for the answers of writes, and agrees on a page whatever its size and its tag', async () => {
     const [one, other] = [
       await open('', "'x'.repeat(method === 'GET' ? 5e6 : 2e6)"),
-      await open('', "(response.statusCode = method === 'GET' ? 206 : 200, 'x'.repeat(method === 'GET' ? 1 : 2e6))")
+      await open('', "(response.statusCode = method === 'GET' ? 416 : 200, 'x'.repeat(method === 'GET' ? 7e6 : 2e6))")
     ]
     const messages = [...Array<string>(6).fill('GET /\nhp-local: 1\n'), 'POST /\nhp-local: 1\n']
     const [first, second] = [await one.send(messages), await other.send(messages)]
@@ -129,7 +129,7 @@ describe('a server with no options', skipFor(findTracingLack()), () => {
     expect(first.answers[6]?.length).toBeGreaterThan(2e6)
     const heads = first.outcome.localOutputs?.map((each) => each.toString('latin1', 0, 8))
     expect(heads).toEqual([...Array(5).fill('HTTP 200'), 'HTTP 503'])
-    expect(`${first.outcome.localOutputs?.[5]}`).toContain('hp-length: 5000000')
+    expect(`${first.outcome.localOutputs?.[5]}`).toContain('hp-page-digest: 200 5000000')
   })
 
   it('keeps an unsaved write when another request writes beside the code, or computes for too long', async () => {

@@ -21,7 +21,7 @@ const OF_AUTHENTICATION =
   /^(x-)?remote-(user|groups?|name|email)$|^x-(auth-request|webauth|authentik|pomerium|amzn-oidc|goog-authenticated-user|goog-iap)-|^(x-ms-client-principal|x-authenticated-user|tailscale-user|(x-)?ssl-client)(-|$)/
 /** These response headers depend on one node's clock or software. */
 const OF_ONE_NODE =
-  /^(date|server|age|server-timing|x-runtime|x-response-time|x-process-time|x-request-id|hp-adapter|hp-local)$/
+  /^(date|server|age|server-timing|x-runtime|x-response-time|x-process-time|x-request-id|hp-adapter|hp-local|hp-page-digest)$/
 
 /** The node adds this for a caller who came over TLS. Like `Host`, it is the sender's word, and proves nothing. */
 export const OVER_TLS: Header = ['x-forwarded-proto', 'https']

@@ -2,6 +2,7 @@
  * HTTP requests and responses as messages of a contract, as protocols/adapters.md specifies them. The node's route and the
  * adapter both read them with this file, and neither trusts the other.
  */
+import { hash } from 'node:crypto'
 
 /** The name is in lower case. */
 export type Header = [name: string, value: string]
@@ -62,6 +63,14 @@ export const DEFERRED: Header = ['hp-deferred', '1']
  * The answer then has only the status, and this header with that output's index.
  */
 export const LOCAL = 'hp-local'
+/** A local output has this header if it stands for a page that is too large. Its value is that of `digestOfPage`. */
+export const PAGE_DIGEST = 'hp-page-digest'
+/** The first part of a response always has this much. */
+const DIGESTED_BYTES = 2 * 1024 * 1024
+
+/** @param length of the whole body, if it is known */
+export const digestOfPage = ({ status, body }: HttpResponse, length: number | string | null = null): string =>
+  `${status} ${length} ${hash('sha256', body.subarray(0, DIGESTED_BYTES))}`
 
 /** The node asks for HEAD in a read by a GET with this header. */
 export const AS_HEAD: Header = ['hp-method', 'HEAD']

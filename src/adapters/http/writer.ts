@@ -31,7 +31,7 @@ import { whileStopped } from '../quiet.ts'
 import { retries } from '../undo-request.ts'
 import { world } from '../world.ts'
 import { withAgreedSource } from './connection.ts'
-import { exchange, ledgerHooks } from './exchange.ts'
+import { exchange, ledgerHooks, type Received } from './exchange.ts'
 import { FileTimes, RECORD_WRITTEN } from './file-times.ts'
 import { LateWrites, mustSave, STAYS_BUSY } from './late-writes.ts'
 import { LocalPages } from './local-pages.ts'
@@ -272,7 +272,9 @@ export class LedgerServer {
     const got = server.address
       ? await exchange(withAgreedSource(server.address), request, timeout * 1000, ledgerHooks(server))
       : 'broken'
-    const result = typeof got === 'string' ? got : toMessage(withLedgerValidators(got, this.#times.areKept), request)
+    const encode = (response: Received) =>
+      request.isLocal ? this.#pages.send(response, request) : toMessage(response, request)
+    const result = typeof got === 'string' ? got : encode(withLedgerValidators(got, this.#times.areKept))
     const isClean = () => this.#collect() === null && !hasChangedUploads() && !hasWrittenRecord()
     const keepEffect = (status: number, text: string, isLate = false) => {
       console.error(`[adapter] ${text}`)
@@ -299,16 +301,15 @@ export class LedgerServer {
     if (stray !== null) return await this.#fail({ kind: 'other', status: 502, text: describeStray(stray) }, beganNs)
     if (hasChangedUploads()) return await this.#fail({ kind: 'other', status: 502, text: UPLOADS_CHANGED }, beganNs)
     if (hasWrittenRecord()) return await this.#fail({ kind: 'other', status: 502, text: RECORD_WRITTEN }, beganNs)
-    const response = parseResponse(result)
-    const answer = request.isLocal ? this.#pages.send(result, response) : result
-    const refusal = budget.book(user, answer)
+    const refusal = budget.book(user, result)
     if (refusal !== null && this.#hasPast) return keepEffect(502, 'the response is too large for its ledger')
     if (refusal !== null) return await this.#fail({ kind: 'other', status: 503, text: refusal }, beganNs)
+    const response = parseResponse(result)
     let hasWritten: boolean | undefined
     const isSaved = () => (hasWritten ??= this.#changes.findDataSince(beganNs) !== null)
     this.#late.noteResponse(request, response.status, beganNs, isSaved)
     this.#staying.noteResponse(request, response, isSaved)
-    return answer
+    return result
   }
 
   /** True if the server has a past, and can go on after a request without a valid response. */

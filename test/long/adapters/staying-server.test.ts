@@ -33,6 +33,8 @@ require('http').createServer(({ url, method, headers, socket }, response) => {
     return response.writeHead(200, { 'set-cookie': cookie }).end()
   }
   if (route === 'differing') return response.end(/\\S+ .hp-contract.state /.exec(fs.readFileSync('/proc/self/mountinfo'))[0])
+  if (route === 'export') return response.end(sessions.has(headers.cookie) ? 'p'.repeat(9e6) : 'x'.repeat(7e6))
+  if (route === 'dated') return response.end(headers.cookie ? crypto.randomUUID() + 'x'.repeat(7e6) : 'log in')
   if (route === 'large') return response.end('x'.repeat(7e6))
   if (!sessions.has(headers.cookie)) return response.writeHead(401).end()
   if (method === 'POST') fs.writeFileSync('touched', '')
@@ -109,6 +111,9 @@ it('keeps its logins through a page that differs between nodes, and serves more 
   await call('GET /login')
   const pages = [await call('GET /differing'), await call('GET /differing', 1)]
   expect(pages).toEqual([expect.stringContaining(cluster.node(0).dir), expect.stringContaining(cluster.node(1).dir)])
+  // A server for reads lacks the session, but can show that it honours a cookie.
+  const downloads = [await call('GET /large'), await call('GET /dated'), await call('GET /export')]
+  expect(downloads).toEqual(['200 7000000', '200 7000036', expect.stringMatching(/^502 .*lacks your session/)])
   for (let count = 0; count < 8; count++) {
     const statuses = await Promise.all(Array.from({ length: 100 }, () => call('GET /')))
     expect(new Set(statuses)).toEqual(new Set(['200']))

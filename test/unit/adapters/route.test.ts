@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { gzipSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
-import { parseRequest } from '../../../src/adapters/http/message.ts'
+import { digestOfPage, parseRequest } from '../../../src/adapters/http/message.ts'
 import type { AdapterOptions } from '../../../src/adapters/options.ts'
 import { decodeRequestBatch, encodeRequestBatch } from '../../../src/base/codec/request-batch.ts'
 import { createKeyPair, Signer, toHex } from '../../../src/base/crypto/index.ts'
@@ -235,19 +235,15 @@ describe('the route to the http adapter', () => {
 describe('a read that the adapter defers', () => {
   const DEFERRED = 'HTTP 405\nhp-adapter: writes\nhp-deferred: 1'
   const node = { ...NODE, facts: () => ({ wireVersion: WIRE.newest, ledger: { seq: 1 } }) } as ApiNode
+  const NO_ROOM = `HTTP 503\nhp-page-digest: ${digestOfPage({ status: 200, headers: [], body: Buffer.from('file') }, 4)}`
   const running = { ...adapterParts().server, isRunning: () => true }
 
   it.each([
     ['GET', 'the response of the ledger', ['HTTP 401'], 401],
     ['GET', "the server's own 503", ['HTTP 503', 'HTTP 200'], 503],
     ['GET', 'the success of a read if the ledger has no response', ['HTTP 502', 'HTTP 200\nset-cookie: a=1'], 200],
-    [
-      'GET',
-      'a download for which its ledger had no room',
-      ['HTTP 503\nhp-length: 4', DEFERRED, 'HTTP 200\n\nfile'],
-      200
-    ],
-    ['GET', 'no page of another length', ['HTTP 503\nhp-length: 4', DEFERRED, 'HTTP 200\n\nlog in'], 503],
+    ['GET', 'a download for which its ledger had no room', [NO_ROOM, DEFERRED, 'HTTP 200\n\nfile'], 200],
+    ['GET', 'no other page of that length', [NO_ROOM, DEFERRED, 'HTTP 200\n\nnone'], 503],
     ['GET', 'no login page in its place', ['HTTP 502', DEFERRED, `HTTP 200\n\n${'x'.repeat(1e6)}`], 502],
     ['GET', 'no refusal of a read', ['HTTP 502', 'HTTP 401'], 502],
     ['GET', 'no page of a read that may have written', ['HTTP 502', 'HTTP 200\nhp-adapter: wrote state'], 502],

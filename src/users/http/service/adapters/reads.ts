@@ -6,11 +6,12 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import { measureOutput, roomForAnswer } from '../../../../adapters/budget.ts'
-import { hasCredentials } from '../../../../adapters/http/credentials.ts'
+import { hasCredentials, isCredentialHeader } from '../../../../adapters/http/credentials.ts'
 import { headerOf } from '../../../../adapters/http/headers.ts'
 import {
   AS_HEAD,
   DEFERRED,
+  digestOfPage,
   encodeRequest,
   encodeResponse,
   FIRST_PART,
@@ -21,7 +22,9 @@ import {
   type HttpResponse,
   LOCAL,
   MAY_DEFER,
+  PAGE_DIGEST,
   PART,
+  RESPONSE_BYTES_MAX,
   SAVES_LATE,
   STARTING,
   WRITES
@@ -57,7 +60,7 @@ const SIGNED_ONLY =
 const TOO_MANY =
   'pages that take a ledger have been asked for too often from this address: wait as long as Retry-After says'
 
-type ReadPart = (cursor: string, own?: Header[]) => Promise<RequestAnswer | null>
+type ReadPart = (cursor: string, own?: Header[], request?: HttpRequest) => Promise<RequestAnswer | null>
 
 export async function read(parts: AdapterParts, call: Call, body: Buffer): Promise<void> {
   const { exchange, credentials, route } = call
@@ -65,8 +68,8 @@ export async function read(parts: AdapterParts, call: Call, body: Buffer): Promi
   checkSigned(parts, call, method, body)
   const given = toRequest(call, method, body)
   if (call.key?.text.endsWith(KEY_END)) return await finishRead(parts, call, given, REPEATED)
-  const readPart: ReadPart = async (cursor, own = []) => {
-    const message = toMessage(given, [...route, ...own, [PART, cursor]])
+  const readPart: ReadPart = async (cursor, own = [], asked = given) => {
+    const message = toMessage(asked, [...route, ...own, [PART, cursor]])
     // The library takes one line end off a read.
     const input = Buffer.concat([message, Buffer.from('\n')])
     for (let count = 1; ; count++) {
@@ -105,7 +108,8 @@ function sendPage({ spooled }: AdapterParts, { exchange }: Call, page: HttpRespo
  * with the caller's key must find it in the ledger, or this node expects to be outvoted.
  *
  * A server for reads lacks the other one's memory, and may show a user as logged out. So if no ledger answers, it stands in
- * only where the adapter had merely spared it a start, where the caller accepts stale data, and with a download for which the ledger had no room.
+ * only where the adapter had merely spared it a start, or where the caller accepts stale data. For a page that is too large,
+ * it must give the same page, or show that it knows the caller.
  */
 async function finishDeferred(parts: AdapterParts, call: Call, given: HttpRequest, readPart: ReadPart): Promise<void> {
   const { exchange } = call
@@ -123,11 +127,10 @@ async function finishDeferred(parts: AdapterParts, call: Call, given: HttpReques
   const agreed = await unlessHalted(parts, running)
   const response = agreed === null || agreed.kind === 'error' ? null : toResponse(agreed)
   const status = response?.status ?? NO_RESPONSE
-  const isHead = exchange.method === 'HEAD'
-  const lacksHead = isHead && WITHOUT_HEAD.includes(status) && !hasCredentials(given)
-  /** Of a body for which the ledger had no room. */
-  const length = status === 503 && !isHead ? headerOf(response?.headers ?? [], HEAD_LENGTH) : undefined
-  if (status !== NO_RESPONSE && !lacksHead && length === undefined) return await send(exchange, agreed)
+  const lacksHead = exchange.method === 'HEAD' && WITHOUT_HEAD.includes(status) && !hasCredentials(given)
+  const digest = headerOf(response?.headers ?? [], PAGE_DIGEST)
+  if (status !== NO_RESPONSE && !lacksHead && digest === undefined) return await send(exchange, agreed)
+  if (digest !== undefined) budget.borrow(BUDGET.perLocalByte * RESPONSE_BYTES_MAX)
   let answer = await readFirst(call, readPart, lacksHead || acceptsStale(exchange) ? [] : [[MAY_DEFER, 'maybe']])
   const needsMemory = hasHeader(answer, DEFERRED)
   if (needsMemory) answer = agreed === null ? null : await readFirst(call, readPart)
@@ -135,11 +138,21 @@ async function finishDeferred(parts: AdapterParts, call: Call, given: HttpReques
   if (page === null || !isSuccess(page) || readMarks(page).cause === 'state') return await send(exchange, await running)
   // If this server answers HEAD itself, the other one has meant its refusal.
   const isContradicted = lacksHead && headerOf(page.headers, HEAD_LENGTH) !== undefined
-  const isSameDownload = findPart(page.headers) !== null || `${page.body.length}` === length
-  if (isContradicted || (needsMemory && !isSameDownload)) return await send(exchange, agreed)
+  const part = findPart(page.headers)
+  const isSame = digestOfPage(page, part === null ? page.body.length : part.length) === digest
+  const isProven = !needsMemory || isSame || (part !== null && (await refusesStranger(given, readPart)))
+  if (isContradicted || !isProven) return await send(exchange, agreed)
   // A server that does not know the caller's session may replace or delete its cookie.
   const headers = page.headers.filter(([name]) => name !== 'set-cookie' || lacksHead)
   await sendPage(parts, call, { ...page, headers }, readPart)
+}
+
+/** A large export may hold its own time, and so never be the same twice. */
+async function refusesStranger(given: HttpRequest, readPart: ReadPart): Promise<boolean> {
+  const headers = given.headers.filter(([name]) => !isCredentialHeader(name))
+  if (headers.length === given.headers.length) return false
+  const answer = await readPart(FIRST_PART, [], { ...given, headers })
+  return answer?.kind !== 'error' && toResponse(answer).status < 500 && findPart(toResponse(answer).headers) === null
 }
 
 const isSuccess = ({ status }: HttpResponse): boolean => status < 300 || status === 304
