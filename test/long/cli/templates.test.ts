@@ -125,7 +125,9 @@ describe('a project from the packed package', { timeout: 600_000 }, () => {
   }
 
   it('becomes the program of a new node', async () => {
-    await shell('hp-p2p init hello; hp-p2p new node1 --binary hello; diff -r hello/bin node1/bin')
+    await shell('hp-p2p init hello; hp-p2p new node1 --binary hello')
+    // That file comes from "privateevents" in contract.json.
+    expect(await shell('diff -r hello/bin node1/bin || true')).toBe('Only in node1/bin: hp-private-events\n')
     expect(await shell('cat node1/cfg/hp.cfg')).toContain('bin/contract.mjs')
   })
 
