@@ -273,7 +273,7 @@ describe('a read that the adapter defers', () => {
     for (const more of [{ headers, parts: { node, server } }, { parts: { node, server: alone } }])
       expect((await call('GET /a', { answers: answers(), ...more })).given[1]).toBe('request GET /a HTTP/1.1\n\n')
     const lacking = call('GET /a', { answers: [...answers(), DEFERRED], parts: { node } })
-    await expect(lacking).rejects.toMatchObject({ status: 503 })
+    await expect(lacking).rejects.toMatchObject({ status: 504, code: 'answers_missing' })
   })
 
   it('is no logged-out page if its ledger fails, unless the caller accepts stale data', async () => {

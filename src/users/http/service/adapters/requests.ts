@@ -38,7 +38,7 @@ export async function request(
   if (index === undefined) return answer
   const payload = server.localOutputsOf(seq)[Number(index)]
   if (payload !== undefined) return { kind: 'bytes', payload }
-  throw new HttpError(503, 'busy', LACKS_PAGE, { effect: 'executed', retryAfterMs: 1000 })
+  throw new HttpError(504, 'answers_missing', LACKS_PAGE, { effect: 'unknown', retryAfterMs: 1000 })
 }
 
 /** Only the signed message reaches the server. It must say what the request line says, on which a proxy may have decided. */
