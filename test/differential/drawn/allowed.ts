@@ -43,7 +43,7 @@ const countLines = (body: Buffer): number => body.reduce((sum, byte) => sum + Nu
 export const ALLOWED: Difference[] = [
   {
     bare: 'Sends more than about 6 MiB for a request that takes a ledger. Line ends and backslashes count twice.',
-    adapted: 'Status 502 or 503, except for a GET that writes nothing',
+    adapted: 'Status 502 or 503, except for most [GETs that write nothing](#reads)',
     async refuses({ method, isRead, isAgreed, rehearse }, status) {
       if (status !== 502 && status !== 503) return false
       const { body, writes } = await rehearse(method)
@@ -54,7 +54,7 @@ export const ALLOWED: Difference[] = [
   },
   {
     bare: 'Refuses HEAD with status 404, 405 or 501',
-    adapted: 'The headers of a GET, unless that would write',
+    adapted: 'The headers of a GET, unless that would write or needs a session',
     async adapt(reply, { method, rehearse }) {
       if (method !== 'HEAD' || ![404, 405, 501].includes(reply.status)) return reply
       const { writes, ...page } = await rehearse('GET')
