@@ -302,6 +302,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
         from: 'await chain.adopt(ledger, certificate)',
         to: 'void chain.adopt(ledger, certificate)'
       },
+      { file: 'engine/replication/history/index.ts', from: 'await driver.whenIdle()', to: '' },
       {
         file: 'engine/replication/history/ledger-stages.ts',
         from: 'if (chain.tip() < ledger.header.seq) throw',
