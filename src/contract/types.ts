@@ -10,6 +10,7 @@ import type { ConsensusConfig, Hash, PublicKey, UserOutput } from '../base/model
 import type { JobReport } from '../base/model/jobs.ts'
 import type { ProgramFault } from '../base/model/program-fault.ts'
 import type { RequestReport } from '../base/model/retry.ts'
+import type { RestartKind } from '../base/model/server-memory.ts'
 import type { WrittenFile } from '../base/system/file-writes.ts'
 import type { BoundLibc } from '../base/system/libc.ts'
 import type { ContractLimits } from './limits.ts'
@@ -110,7 +111,7 @@ export interface Execution {
   /** A resident program may keep its memory: its last execution was agreed and left this state, or this is a read. */
   continues?: boolean
   /** All nodes restart a resident program for this ledger (a coordinated restart). */
-  renews?: boolean
+  renews?: RestartKind | undefined
   /** The root of the state that a read sees. */
   stateRoot?: Hash
   /** For the http adapter: the blocks of large files in which that state differs from the one with the root `since`. */

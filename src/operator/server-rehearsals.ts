@@ -5,11 +5,13 @@
  *
  * - A rehearsal changes nothing that is agreed. If the stop has saved, the node only asks for a coordinated restart, in
  *   which each adapter sees the same, and awaits such saves from then on. So one validator rehearses for all.
+ * - If an unsaved write is still unsaved after the stop, a second copy runs the timers of a day before its stop. Those may
+ *   expire data, so the real server runs them only if they have saved there.
  * - Data comes before logins. If an unsaved write is at stake and the copy gives no verdict, the real server is restarted
  *   instead. That shortens the next replay. If that gives none either, no copy works here, and no further restart follows.
  * - A write's key is settled only once a stop has had nothing to save, or the real server was restarted in its place.
  */
-import { isUnsavedKey } from '../base/model/server-memory.ts'
+import { isUnsavedKey, type RestartKind } from '../base/model/server-memory.ts'
 import { tryParseJson } from '../base/util/json.ts'
 import { pause } from '../base/util/pause.ts'
 import { orNull } from '../storage/ledger/index.ts'
@@ -80,12 +82,20 @@ export class ServerRehearsals {
   async #rehearse({ start, seq, keys }: Untried, progress: Progress): Promise<void> {
     const { config, engine, ledgers, log, signal } = this.node
     const from = (await orNull(ledgers.seqOf(start))) ?? seq
-    const words = ['replay', config.dir, '--from', `${from}`, '--to', `${seq}`, '--rehearse-stop', '--json']
-    const { stdout, stderr } = isConfined(this.node) ? await this.run(words, signal, LIMIT_MS) : UNCONFINED
+    const stopCopy = async (kind: RestartKind) => {
+      const words = ['replay', config.dir, '--from', `${from}`, '--to', `${seq}`, '--rehearse-stop', kind, '--json']
+      const { stdout, stderr } = isConfined(this.node) ? await this.run(words, signal, LIMIT_MS) : UNCONFINED
+      return { kind, stderr, savesOnStop: (tryParseJson(stdout) as { savesOnStop?: boolean } | undefined)?.savesOnStop }
+    }
     // After a restart or a kill in the meantime, the next server's writes are named again.
     const isRunning = () => !signal.aborted && engine.status.contract.untriedWrites?.start === start
+    let verdict = await stopCopy('common')
+    if (verdict.savesOnStop === false && keys.some(isUnsavedKey) && isRunning()) {
+      const second = await stopCopy('timers')
+      if (second.savesOnStop) verdict = second
+    }
     if (!isRunning()) return
-    const { savesOnStop } = (tryParseJson(stdout) ?? {}) as { savesOnStop?: boolean }
+    const { kind, stderr, savesOnStop } = verdict
     const restartsInstead = savesOnStop === undefined && keys.some(isUnsavedKey) && !progress.hasRestartedInstead
     if (restartsInstead || savesOnStop !== undefined) progress.hasRestartedInstead = restartsInstead
     if (restartsInstead || savesOnStop === false) for (const key of keys) progress.settled.add(key)
@@ -93,7 +103,7 @@ export class ServerRehearsals {
     if (savesOnStop === undefined) log.warn(`${what} could not show whether it holds writes back: ${stderr}`)
     else log.info(`${what} had ${savesOnStop ? 'writes' : 'nothing'} left to save`)
     while ((savesOnStop || restartsInstead) && isRunning()) {
-      await engine.saveServer()
+      await engine.saveServer(kind)
       if (isRunning()) await pause(ASK_AGAIN_MS, signal)
     }
   }

@@ -158,7 +158,7 @@ describe('the alarm about lost writes', NEEDS_WORLD, () => {
     const { send, node } = await openAdapted(STAYING, notesServer('', AS_GIT))
     for (const messages of [['PUT /a'], ['PUT /b'], [], ['PUT /c']])
       expect(statusesOf(await send(messages))).toEqual(messages.map(() => '200'))
-    await send([], { renews: true })
+    await send([], { renews: 'common' })
     expect(node.runner.lateWrite).toBeNull()
   })
 

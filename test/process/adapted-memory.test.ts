@@ -48,12 +48,12 @@ describe('a server with no options', skipFor(findTracingLack()), () => {
   it('reports each restart after a request, also with its node, although all looked saved', async () => {
     const { ask, send, node, dir } = await open('', "(fs.appendFileSync('requests.txt', url), ++count)")
     const findAfterKill = async () => createRunner(await loadConfig(dir), pino({ level: 'silent' })).lostMemory
-    await send([], { renews: true })
+    await send([], { renews: 'common' })
     expect([node.runner.lostMemory, await findAfterKill()]).toEqual([null, null])
     for (const seq of [3, 5]) {
       await ask('POST /login')
       expect(await findAfterKill()).toContain('restarted with this node')
-      await send([], { renews: true })
+      await send([], { renews: 'common' })
       const note = expect.stringContaining(`in ledger ${seq}, because a node has stopped`)
       expect([node.runner.lostMemory, await findAfterKill()]).toEqual([note, note])
     }
@@ -101,7 +101,7 @@ describe('a server with no options', skipFor(findTracingLack()), () => {
       setInterval(() => count = 0, 3600e3)`
     const { ask, send, fileOf } = await open(setup, '++count')
     await ask('GET /', 'POST /')
-    expect((await send(['POST /'], { renews: true })).answers.map(brief)).toEqual(['200 3'])
+    expect((await send(['POST /'], { renews: 'common' })).answers.map(brief)).toEqual(['200 3'])
     expect(fileOf('count')).toBe('3')
   })
 

@@ -49,7 +49,7 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
   it('is awaited once its shutdown has saved a write, although it saves others at once', async () => {
     const { ask, send, fileOf } = await open(ON_SIGTERM, "if (url === '/file') fs.writeFileSync('file', '')")
     await ask('POST /file', 'POST /one')
-    await send([], { renews: true })
+    await send([], { renews: 'common' })
     await ask('POST /file', 'POST /two')
     expect(fileOf('data')).toBe('/file/one/file/two')
   })
@@ -62,7 +62,7 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
   ])('is awaited from %s on if it saves only a part of a write at once', async (_, messages, restarts) => {
     const { ask, send, fileOf } = await open(ON_SIGTERM, TOUCH)
     await ask(...messages)
-    if (restarts) await send([], { renews: true })
+    if (restarts) await send([], { renews: 'common' })
     await ask('GET /', 'POST /two')
     expect(fileOf('data')).toBe('/one?text=apples/two')
   })
@@ -70,7 +70,7 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
   it('is not stopped for writes that it saves at once and again as it ends', async () => {
     const { ask, send, node } = await open(ON_SIGTERM, "fs.appendFileSync('journal', url)")
     await ask('POST /one?text=apples', 'POST /two?text=pears')
-    await send([], { renews: true })
+    await send([], { renews: 'common' })
     await ask('POST /three?text=plums')
     expect(node.runner.lostMemory).not.toContain(STOPPED)
   })
@@ -78,7 +78,7 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
   it('is not stopped for a search because it writes the same data again as it ends', async () => {
     const { ask, send, node } = await open(ON_SIGTERM, "if (url === '/search') data = data.slice(0, -7); else save()")
     await ask('POST /one', 'POST /search')
-    await send([], { renews: true })
+    await send([], { renews: 'common' })
     await ask('GET /', 'POST /search')
     expect(node.runner.lostMemory).not.toContain(STOPPED)
   })
@@ -89,7 +89,7 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
   ])('keeps its memory after a restart has shown that it saves by a timer %s', async (_, setup) => {
     const { ask, send, fileOf, node } = await open(`setInterval(save, 30_000); ${setup}`)
     await ask('GET /', 'POST /one')
-    await send([], { renews: true })
+    await send([], { renews: 'common' })
     await ask('GET /', 'POST /two')
     expect(fileOf('data')).toBe('/one/two')
     expect(node.runner.lostMemory).not.toContain(STOPPED)
@@ -217,7 +217,7 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
     const job = "setInterval(() => fs.writeFileSync('job', ''), 50_000)"
     const { ask, send } = await open(job, "if (url === '/file') fs.writeFileSync('file', '')")
     await ask('POST /file', 'POST /search')
-    await send([], { renews: true })
+    await send([], { renews: 'common' })
     expect(await ask('POST /first', 'POST /second')).toBe('200 /first/second')
   })
 
@@ -225,8 +225,40 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
     const then = "if (url === '/file') fs.writeFileSync('file', '')"
     const { ask, send, fileOf } = await open('setInterval(save, 300_000)', then)
     await ask('POST /file', 'POST /note')
-    await send([], { renews: true })
+    await send([], { renews: 'common' })
     expect(fileOf('data')).toBe('/file/note')
+  })
+
+  const HOURLY = 'setInterval(save, 3600e3)'
+  const BY_THE_CLOCK = 'const start = Date.now(); setInterval(() => Date.now() - start > 3600e3 && save(), 30_000)'
+
+  it.each([
+    ['a word', HOURLY, ['POST /?apples']],
+    ['no word', HOURLY, ['POST /a']],
+    ['a word, beside a route that saves at once', HOURLY, ['POST /file', 'POST /?apples']],
+    ['a word, and the wall clock decides', BY_THE_CLOCK, ['POST /?apples']]
+  ])(
+    'gets its hourly save in a restart with timers if a write has %s, and is refused from then on',
+    async (_, setup, writes) => {
+      const { ask, send, fileOf } = await open(setup, "if (url === '/file') fs.writeFileSync('file', '')")
+      const data = (await ask('GET /', ...writes)).slice(4)
+      await send([], { renews: 'timers' })
+      expect(fileOf('data')).toBe(data)
+      expect(await ask('POST /?pears')).toMatch(/^502 .*more than a minute later/)
+    }
+  )
+
+  it.each([
+    ['a word', 'POST /?apples'],
+    ['no word', 'POST /a']
+  ])('keeps no early expiry for which a lying node has asked, after a search with %s', async (_, search) => {
+    const expiry = "if (data !== '') setTimeout(() => fs.writeFileSync('data', ''), 3600e3)"
+    const { ask, send, fileOf } = await open(expiry, "if (url === '/paste') save()")
+    await ask('POST /paste')
+    await send([], { renews: 'common' })
+    await ask('GET /', search)
+    await send([], { renews: 'timers' })
+    expect([fileOf('data'), await ask('GET /')]).toEqual(['/paste', '200 /paste'])
   })
 
   it('may compute for longer than a request as it saves before a restart', async () => {
@@ -238,7 +270,7 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
     })`
     const { ask, send, fileOf, dir } = await open(setup, '', { adapteroptions: { timeout: 2 } })
     await ask('GET /', 'POST /one')
-    const restart = send([], { renews: true })
+    const restart = send([], { renews: 'common' })
     await delay(3000)
     writeFileSync(join(dir, 'bin/go'), '')
     await restart
@@ -256,14 +288,14 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
     const setup = "process.on('SIGTERM', () => { fs.writeFileSync('data', 'half'); for (;;); })"
     const { ask, send, fileOf } = await open(setup, 'save()', { adapteroptions: { timeout: 2 } }, { exectimeout: 8000 })
     await ask('GET /', 'POST /one')
-    await send([], { renews: true })
+    await send([], { renews: 'common' })
     expect(fileOf('data')).toBe('/one')
   })
 
   it('is reported if the execution in which it has saved is discarded', async () => {
     const { ask, send, node } = await open(ON_SIGTERM)
     await ask('GET /', 'POST /one')
-    await send([], { renews: true })
+    await send([], { renews: 'common' })
     await send([], { continues: false })
     expect(node.runner.lostMemory).toContain('are lost')
   })

@@ -33,6 +33,10 @@ export class SentWords {
     this.changes = changes
   }
 
+  get isEmpty(): boolean {
+    return this.#words.length === 0
+  }
+
   /** Call this before the server starts. */
   forget(): void {
     this.#words = []
@@ -45,7 +49,7 @@ export class SentWords {
 
   /** Returns a test of whether a word has reached its first file since now. */
   async watch(): Promise<() => boolean> {
-    if (this.#words.length === 0) return () => false
+    if (this.isEmpty) return () => false
     const written = new Set(listData(this.changes, this.#sinceNs).map(({ path }) => path))
     const files = listData(this.changes, 0n).sort(
       (one, other) => Number(written.has(other.path)) - Number(written.has(one.path))

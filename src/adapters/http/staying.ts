@@ -5,7 +5,7 @@
  *
  * - A rehearsal. A server that has started in this ledger has no memory to lose. After its first writes it is drained and
  *   stopped, the ledger is undone, and the second run knows the result. For later writes, the node rehearses on a copy
- *   (untried-routes.ts), and asks for a restart if the stop has saved there.
+ *   (untried-routes.ts), and asks for a restart if the stop or a distant timer (distant-save.ts) has saved there.
  * - A look ahead. After a write, the timers of the next seconds run at once. That makes the server's monotonic clock
  *   gain, so until a timer is known to save, a route gets only a few looks that find nothing.
  * - Waiting. Timers also run between requests, and the server is stopped before a restart. A write at such a time is
@@ -26,6 +26,7 @@ import { retries } from '../undo-request.ts'
 import { world } from '../world.ts'
 import { isLogin, opensSession } from './credentials.ts'
 import { hashData } from './data-files.ts'
+import { runTimersUntil, saveByDistantTimer } from './distant-save.ts'
 import { DRAIN_MS, type LateWrites, mustSave, PROBE_MS, STAYS_BUSY, WALL_MS } from './late-writes.ts'
 import type { HttpRequest, HttpResponse } from './message.ts'
 import { type Habit, SaveHabits } from './save-habits.ts'
@@ -78,6 +79,7 @@ export class Staying {
   private readonly changes: FileChanges
   private readonly late: LateWrites
   readonly #words: SentWords
+  readonly #unsavedWords: SentWords
   readonly #untried = new UntriedRoutes()
   #habits: SaveHabits | null = null
   #confirmed: Confirmed[] = []
@@ -95,6 +97,7 @@ export class Staying {
     this.options = options
     this.changes = changes
     this.#words = new SentWords(changes)
+    this.#unsavedWords = new SentWords(changes)
     this.late = late
   }
 
@@ -161,6 +164,7 @@ export class Staying {
     this.#notePause()
     this.#looks.clear()
     this.#words.forget()
+    this.#unsavedWords.forget()
     this.#untried.noteStart()
     this.#hasServed = this.#holdsUnsaved = false
   }
@@ -220,7 +224,8 @@ export class Staying {
       this.#holdsUnsaved = true
     }
     // The timer may have saved something else.
-    if (hasSaved) for (const { request } of watched.filter(isUnsavedWrite)) this.#words.note(request)
+    const words = hasSaved ? this.#words : this.#unsavedWords
+    for (const { request } of watched.filter(isUnsavedWrite)) words.note(request)
     const writes = watched.map((each) => ({ route: each.route, isSaved: hasSaved || !isUnsavedWrite(each) }))
     const untried = this.#untried.choose(writes)
     if (untried !== null && (hasUnsaved || !mayRehearse))
@@ -258,12 +263,15 @@ export class Staying {
     const habits = this.#learnt
     this.late.mayTakeLong = true
     const findSave = await this.late.watchSaves()
-    const isUnsaved = async () => this.#holdsUnsaved && (await findSave()) === null
     await this.late.drain(server, async () => false)
     const hasDrainWritten = (await findSave()) !== null
     const findLaterSave = await this.late.watchSaves()
     const drained = this.#holdsUnsaved ? hashData(this.changes) : null
-    await this.#runUntilSaved(isUnsaved, LAST_DRAIN_MS, DRAIN_MS)
+    const isDistant = running.runsDistantTimers && this.#holdsUnsaved && !habits.has('stop')
+    if (!isDistant)
+      await runTimersUntil(async () => !this.#holdsUnsaved || (await findSave()) !== null, LAST_DRAIN_MS, DRAIN_MS)
+    else if (await saveByDistantTimer(this.changes, this.late, this.#unsavedWords, habits.has('at-once')))
+      habits.add('stop')
     const hasSavedWord = await this.#words.watch()
     await this.late.terminate(server)
     this.late.mayTakeLong = false
@@ -355,7 +363,7 @@ export class Staying {
     await this.late.awaitRealTimers(server, async () => hasUnsaved && (await lacksSave()))
     world.runAhead(LOOK_MS, 'monotonic')
     const looksFar = hasUnsaved ? habits.has('timer') : hasHopefulRequest && habits.has('slow-timer')
-    if (looksFar && (await lacksSave())) await this.#runUntilSaved(lacksSave, DRAIN_MS, LOOK_MS)
+    if (looksFar) await runTimersUntil(async () => !(await lacksSave()), DRAIN_MS, LOOK_MS)
     let wallMs = 0
     if (habits.has('wall-clock') && hasHopefulRequest) wallMs = WALL_MS
     else if (habits.has('timer') && hasUnsaved) wallMs = this.#pauseEndMs - (running.facts?.timems ?? 0)
@@ -379,17 +387,6 @@ export class Staying {
       world.owe(WALL_STEP_MS)
     }
     return ms
-  }
-
-  /** Each run ends at its last timer, so it takes the next one too. */
-  async #runUntilSaved(lacksSave: () => Promise<boolean>, limitMs: number, stepMinMs: number): Promise<void> {
-    for (let ms = 0; ms < limitMs && (await lacksSave());) {
-      const firstMs = world.findFirstTimer(limitMs - ms)
-      if (firstMs === null) return
-      const stepMs = Math.max(firstMs + 1, stepMinMs)
-      world.runAhead(stepMs, 'monotonic')
-      ms += stepMs
-    }
   }
 
   /** True if the server writes data during this work. */

@@ -7,6 +7,10 @@
 export const SERVER_MEMORIES = ['none', 'saved', 'unsaved'] as const
 export type ServerMemory = (typeof SERVER_MEMORIES)[number]
 
+/** In a coordinated restart of the kind `timers`, the server's distant timers run first, because only they save. */
+export const RESTART_KINDS = ['common', 'timers'] as const
+export type RestartKind = (typeof RESTART_KINDS)[number]
+
 export const MEMORY_LINE = "[adapter] Note: the server's memory is: "
 
 /** Returns the last report in this text. */

@@ -7,6 +7,7 @@
 import { mkdir, realpath } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { type Command, Option } from 'commander'
+import { RESTART_KINDS, type RestartKind } from '../../base/model/server-memory.ts'
 import { isFile, makeDirs } from '../../base/util/files.ts'
 import { formatCount } from '../../base/util/format.ts'
 import { isWithin } from '../../base/util/is-within.ts'
@@ -36,7 +37,7 @@ interface ReplayCommandOptions extends JsonOption, RecoveryOption, IdentityOptio
   keep?: string
   shell?: boolean
   exec?: string
-  rehearseStop?: boolean
+  rehearseStop?: RestartKind
 }
 
 const SHELL_HELP =
@@ -198,7 +199,11 @@ export function addReplayCommand(program: Command): void {
       new Option('--shell', 'open a shell in place of the contract, without a sandbox').conflicts(['exec', 'json'])
     )
     .option('--exec <command>', 'run this shell command in place of the contract, without a sandbox')
-    .addOption(new Option('--rehearse-stop', 'for the node: stop an adapted server at the end').hideHelp())
+    .addOption(
+      new Option('--rehearse-stop <kind>', 'for the node: stop an adapted server at the end')
+        .choices(RESTART_KINDS)
+        .hideHelp()
+    )
     .addOption(recoveryOption())
   addIdentityOption(command)
     .option('--json', 'print JSON')

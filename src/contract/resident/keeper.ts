@@ -28,6 +28,7 @@ import { asShutdown, DONE } from './supervised.ts'
 const SHUTDOWN_MS = 6000
 const SAVE_DISCARDED =
   'the execution in which it had saved was discarded. The writes that it had saved only then are lost'
+const RAN_EARLY = "the server's timers have run early without saving, so what they wrote is discarded"
 
 /** A process, and what it was started with. */
 interface Kept {
@@ -189,14 +190,18 @@ async function shutDownAdapter(process: ResidentProcess, started: StartSpec, con
   if (options.readOnly !== undefined || options.intercept !== undefined || !process.isAdapter) return
   continueLogs(process, context)
   const serversStay = execution.config !== undefined && wireOf(execution.config) >= WIRE.stayingServers
+  const runsTimers = serversStay && execution.renews === 'timers'
   const cancelTimeout = serversStay ? undefined : setActiveTimeout(() => process.kill(), SHUTDOWN_MS)
   const onStarted = (): void => {
     process.resume()
     // The server's clock must not pass the time at which the next one may start.
     const time = String(execution.timeMs)
-    process.toContract.write(headOf('farewell', '-', time.length) + time, () => process.toContract.destroy())
+    process.toContract.write(headOf('farewell', runsTimers ? 'timers' : '-', time.length) + time, () =>
+      process.toContract.destroy()
+    )
   }
   await supervisor.attend(asShutdown(process), spec.limits, { onStarted }).finally(cancelTimeout)
+  if (runsTimers && (await process.ended).exitCode !== 0) supervisor.kill(RAN_EARLY)
   supervisor.settleLogs(process.logs, DONE)
   passWarnings(process, started, context)
 }

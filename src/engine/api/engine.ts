@@ -26,6 +26,7 @@ import type {
   PublicKey,
   UserOutput
 } from '../../base/model/index.ts'
+import type { RestartKind } from '../../base/model/server-memory.ts'
 import type { Signal } from '../../base/util/light-signal.ts'
 import type { NodeConfig } from '../../config/index.ts'
 import type { Execution } from '../../contract/index.ts'
@@ -71,7 +72,7 @@ export interface Engine {
   /** Starts the next ledger now, even without inputs. A receipt needs it, because its certificate proves the result. */
   requestLedger(): void
   /** Has all nodes stop the adapted server in a ledger, so that it saves, and waits some seconds for that. It loses its memory. */
-  saveServer(): Promise<void>
+  saveServer(kind?: RestartKind): Promise<void>
 
   // Read the state. Reads need no ledger, and no ledger waits for them.
 

@@ -23,7 +23,7 @@ export function createEngine(parts: Parts): Engine {
     },
     submitHotPocketInput: ({ sender, container, signature, limits }, onStatus) =>
       users.signed.submit(sender, container, signature, limits, onStatus),
-    saveServer: () => saveServer(parts),
+    saveServer: (kind) => saveServer(parts, kind),
     requestLedger: () => driver.inputsWaiting(),
 
     leaseState: (needed, signal, isLong) => leases.lease(needed, signal, isLong),

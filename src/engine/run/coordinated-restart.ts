@@ -19,6 +19,7 @@ import { decodeRequestBatch, encodeRequestBatch, REQUEST_BATCH } from '../../bas
 import { createKeyPair, type KeyPair, Signer, taggedHash } from '../../base/crypto/index.ts'
 import type { Hash, Ledger, LedgerHeader, LedgerInput, PublicKey } from '../../base/model/index.ts'
 import { workOf } from '../../base/model/retry.ts'
+import { RESTART_KINDS, type RestartKind } from '../../base/model/server-memory.ts'
 import { pause } from '../../base/util/pause.ts'
 import { TokenBucket } from '../../base/util/rates/token-bucket.ts'
 import type { ContractRunner } from '../../contract/index.ts'
@@ -26,8 +27,8 @@ import { type LedgerStore, orNull } from '../../storage/ledger/index.ts'
 
 const KEY_DOMAIN = 'hp-p2p/common-start/1'
 /** `single` restarts nothing. The only validator has restarted its server already, and tells that to a replay. */
-type Kind = 'common' | 'single'
-const MESSAGE = /^hp-p2p (common|single) start (\d{16})$/
+type Kind = RestartKind | 'single'
+const MESSAGE = /^hp-p2p (common|timers|single) start (\d{16})$/
 const messageOf = (seq: number, kind: Kind = 'common'): Buffer =>
   Buffer.from(`hp-p2p ${kind} start ${String(seq).padStart(16, '0')}`)
 const MESSAGE_AT = REQUEST_BATCH.headBytes + REQUEST_BATCH.lengthBytes
@@ -77,31 +78,31 @@ export class StartRequests {
   private readonly headerOf: (seq: number) => Promise<LedgerHeader | null>
   #minute = 0
   #starts = 0
-  #isWaiting = false
+  readonly #waiting = new Set<string>()
   /** A ledger may be executed twice, and counts once. */
-  #last = { seq: -1, isDue: false }
+  #last: { seq: number; due?: RestartKind | undefined } = { seq: -1 }
 
   constructor(headerOf: (seq: number) => Promise<LedgerHeader | null>) {
     this.headerOf = headerOf
   }
 
   /** Call this for each ledger that is executed, in their order. */
-  async isDue(ledger: Ledger): Promise<boolean> {
+  async findDue(ledger: Ledger): Promise<RestartKind | undefined> {
     const { seq, timeMs } = ledger.header
-    if (seq === this.#last.seq) return this.#last.isDue
+    if (seq === this.#last.seq) return this.#last.due
     const minute = Math.floor(timeMs / MINUTE_MS)
     if (minute !== this.#minute) {
       this.#minute = minute
       this.#starts = 0
     }
-    this.#isWaiting ||= (await this.findRequests(ledger)).includes('common')
-    const isDue = this.#isWaiting && this.#starts < STARTS_PER_MINUTE
-    if (isDue) {
-      this.#isWaiting = false
+    for (const kind of await this.findRequests(ledger)) this.#waiting.add(kind)
+    const due = this.#starts < STARTS_PER_MINUTE ? RESTART_KINDS.findLast((kind) => this.#waiting.has(kind)) : undefined
+    if (due) {
+      this.#waiting.clear()
       this.#starts += 1
     }
-    this.#last = { seq, isDue }
-    return isDue
+    this.#last = { seq, due }
+    return due
   }
 
   async findRequests(ledger: Ledger): Promise<string[]> {
@@ -139,15 +140,16 @@ export class CoordinatedRestart {
     this.#requests = new StartRequests((seq) => orNull(options.ledgers.header(seq)))
   }
 
-  /** True if all nodes restart the server for this ledger. */
-  async isDue(ledger: Ledger): Promise<boolean> {
-    if (!(await this.#requests.isDue(ledger))) return false
+  /** Returns the kind of restart, if all nodes restart the server for this ledger. */
+  async findDue(ledger: Ledger): Promise<RestartKind | undefined> {
+    const due = await this.#requests.findDue(ledger)
+    if (due === undefined) return undefined
     this.lastSeq = ledger.header.seq
     this.hasOwnServer = false
     this.#options.log.info(
       `all nodes restart the server for ledger ${ledger.header.seq}, at the request of one of them`
     )
-    return true
+    return due
   }
 
   /** Call this when the node starts with ledgers of its own. The other nodes' servers may be running then. */

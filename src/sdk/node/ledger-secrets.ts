@@ -15,6 +15,8 @@ export const running: {
   }
   /** Once an adapter is told to end: the time of the ledger for which that happens. */
   farewellMs?: number
+  /** Before it ends, it is to run its server's timers until they have saved. */
+  runsDistantTimers?: boolean
   /** Set while the message is a plain line: the end that the user has sent, and that its request lacks. */
   lineEnd?: string | undefined
 } = {}

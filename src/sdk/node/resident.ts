@@ -134,7 +134,8 @@ class Channel implements Line {
       const key = text.slice(kindEnd + 1, keyEnd)
       const body = text.slice(headEnd + 1, end)
       if (kind === 'party' && this.#listener !== null) this.#listener(key, bytesOf(body))
-      else if (kind === 'farewell') running.farewellMs = Number(body)
+      else if (kind === 'farewell')
+        Object.assign(running, { farewellMs: Number(body), runsDistantTimers: key === 'timers' })
       else this.#frames.push({ kind, key, body })
       at = end
     }

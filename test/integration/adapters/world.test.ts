@@ -193,7 +193,7 @@ seen = [result, left[1] // 10**6, (time.time_ns() - began) // 10**6]`
     expect(savedMs()).toBe(false)
     await run(['POST /later'])
     expect(savedMs()).toBe(1999)
-    await run([], { renews: true, timeMs: START_MS + 4000 })
+    await run([], { renews: 'common', timeMs: START_MS + 4000 })
     // Its wall clock stays behind the coming ledger.
     expect(savedMs()).toBe(3998)
   })

@@ -50,7 +50,7 @@ for (const sandbox of ['off', 'on'])
         { sandbox }
       )
       const post = async (more = {}) => (await send(['POST /'], more)).answers.map(brief)[0]
-      expect([await post(), await post(), await post({ renews: true })]).toEqual(['200 -x', '200 -xx', '200 -x'])
+      expect([await post(), await post(), await post({ renews: 'common' })]).toEqual(['200 -x', '200 -xx', '200 -x'])
       const kept = ['.hp-first-data', 'logs', 'logs/requests', 'out.db', 'uploads', 'uploads/cache']
       const paths = readdirSync(join(dir, 'state'), { recursive: true }).filter((path) => path !== '.hp-times')
       expect([paths.sort(), fileOf('out.db')]).toEqual([kept, 'xxx'])

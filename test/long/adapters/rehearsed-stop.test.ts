@@ -107,3 +107,26 @@ it('has a timer of a minute awaited from its first write on, and then keeps the 
   expect([await call('POST /notes?b'), readAll('state/notes')]).toEqual(['200 ab', ['ab']])
   expect(await call('POST /notes?c')).toBe('200 abc')
 })
+
+const ONLY_HOURLY = `process.removeAllListeners('SIGTERM')
+setInterval(() => isDirty && fs.writeFileSync('notes', notes), 3600e3)`
+
+it('loses no write that only an hourly timer saves, and refuses further ones', LONG, async () => {
+  const { cluster, call, readAll, awaitLog } = await open(2, { setup: ONLY_HOURLY })
+  expect([await call('GET /login'), await call('POST /notes?apples')]).toEqual(['200', '200 apples'])
+  await awaitLog('the adapted server was stopped in a ledger')
+  await cluster.waitUntilSettled()
+  expect(readAll('state/notes')).toEqual(['apples', 'apples'])
+  await call('GET /login')
+  expect(await call('POST /notes?pears')).not.toMatch(/^200/)
+  expect(readAll('state/notes')).toEqual(['apples', 'apples'])
+})
+
+it('runs no hourly job early, and keeps the logins, if a draft is not what that job saves', LONG, async () => {
+  const { call, readAll, awaitLog } = await open(1, {
+    setup: "fs.writeFileSync('paste', 'kept'); setTimeout(() => fs.writeFileSync('paste', ''), 3600e3)"
+  })
+  expect([await call('GET /login'), await call('POST /drafts?apples')]).toEqual(['200', '200 apples'])
+  await awaitLog('had nothing left to save')
+  expect([await call('POST /drafts?pears'), readAll('state/paste')]).toEqual(['200 applespears', ['kept']])
+})

@@ -2,12 +2,16 @@ import { pino } from 'pino'
 import { expect, it } from 'vitest'
 import { ServerRehearsals } from '../../../src/operator/server-rehearsals.ts'
 
-function open(verdicts: (boolean | undefined)[], { isConfined = true, connected = ['c'], isKilled = false } = {}) {
+/** @param verdicts those of plain stops */
+function open(
+  verdicts: (boolean | undefined)[],
+  { isConfined = true, connected = ['c'], isKilled = false, timers = [false] as (boolean | undefined)[] } = {}
+) {
   const calls: string[] = []
   const contract = { untriedWrites: null as object | null, sandbox: { active: isConfined } }
   const status = { contract, connectedValidators: connected }
-  const saveServer = async () => {
-    calls.push('restart')
+  const saveServer = async (kind: string) => {
+    calls.push(kind === 'common' ? 'restart' : kind)
     contract.untriedWrites = null
   }
   const node = {
@@ -20,6 +24,8 @@ function open(verdicts: (boolean | undefined)[], { isConfined = true, connected 
     signal: new AbortController().signal
   }
   const rehearsals = new ServerRehearsals(node as never, async (words) => {
+    if (words.includes('timers'))
+      return { isOk: true, stdout: JSON.stringify({ savesOnStop: timers.shift() }), stderr: '' }
     calls.push(words.slice(2, 4).join(' '))
     if (isKilled) contract.untriedWrites = null
     return { isOk: true, stdout: JSON.stringify({ savesOnStop: verdicts.shift() }), stderr: '' }
@@ -41,6 +47,12 @@ it('restarts the server only if its copy has saved, and rehearses each key once 
   expect([await write('one'), await write('one'), await write('two')]).toEqual([[REPLAY], [], [REPLAY, 'restart']])
   node.chain.agreed.program = 'second'
   expect(await write('one')).toEqual([REPLAY])
+})
+
+it('has the distant timers run only if they have saved an unsaved write in a copy, and a stop has not', async () => {
+  const { write } = open([true, false, false, false], { timers: [undefined, true] })
+  expect([await write('one'), await write('two')]).toEqual([[REPLAY, 'restart'], [REPLAY]])
+  expect([await write('', { keys: ['saved-one'] }), await write('three')]).toEqual([[REPLAY], [REPLAY, 'timers']])
 })
 
 it('asks for the ledger that has the result first', async () => {

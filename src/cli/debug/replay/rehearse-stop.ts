@@ -7,15 +7,15 @@ import type { ScratchNode } from '../scratch-node.ts'
 /**
  * Returns true if the stop has taught the adapter what the network does not know, and undefined if it has failed.
  *
- * @param last the execution that the copy has just confirmed
+ * @param last the execution that the copy has just confirmed, with the kind of restart to rehearse
  */
 export async function rehearseStop(
   node: ScratchNode,
   last: Execution,
   signal: AbortSignal
 ): Promise<boolean | undefined> {
-  const { seq, timeMs, lcl, secret, unl, config } = last
-  const restart = { seq: seq + 1, timeMs: timeMs + 1, lcl, secret, unl, config, users: [], renews: true }
+  const { seq, timeMs, lcl, secret, unl, config, renews } = last
+  const restart = { seq: seq + 1, timeMs: timeMs + 1, lcl, secret, unl, config, users: [], renews }
   const { status } = await node.execute(restart, signal)
   if (status !== 'ok') return undefined
   const known = listLateHabits(contractPaths(node.config.dir).state)

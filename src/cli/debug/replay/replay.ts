@@ -85,7 +85,7 @@ export interface ReplayOptions {
   /** The programs come from somebody else's files. */
   isAudit?: boolean
   /** Stops an adapted server after the last ledger. */
-  rehearsesStop?: boolean | undefined
+  rehearsesStop?: Execution['renews']
   onProgress: (seq: number) => void
   signal: AbortSignal
 }
@@ -303,7 +303,11 @@ class Replay {
       this.#copy.root = run.stateRoot
     }
     if (this.#options.rehearsesStop && seq === to && this.report.ok && VERDICTS[verdict].passes)
-      this.report.savesOnStop = await rehearseStop(node, execution, this.#options.signal)
+      this.report.savesOnStop = await rehearseStop(
+        node,
+        { ...execution, renews: this.#options.rehearsesStop },
+        this.#options.signal
+      )
     return verdict
   }
 
@@ -347,7 +351,7 @@ class Replay {
       from,
       to,
       debug: undefined,
-      rehearsesStop: false,
+      rehearsesStop: undefined,
       isRepeat: true,
       onProgress() {}
     }

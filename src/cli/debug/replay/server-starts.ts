@@ -29,7 +29,7 @@ export class ServerStarts {
   #isFresh = false
   /** The nodes have killed the server, because its last execution was discarded. */
   #isDiscarded = false
-  #renews = false
+  #renews: Execution['renews']
   /** The period of the server's lifetime in which the last ledger lay. */
   #period: number | null = null
   #node: ScratchNode | null = null
@@ -54,11 +54,11 @@ export class ServerStarts {
       this.#headers.delete(seq)
     }
     const isServer = await this.#findIsServer(config.program)
-    this.#renews = isServer && !isSkipped && (await this.#requests.isDue(ledger))
+    this.#renews = isServer && !isSkipped ? await this.#requests.findDue(ledger) : undefined
     const lifetimeMs = lifetimeOf(config, 'http')
     const before = this.#period ?? periodOf(previous.timeMs, lifetimeMs)
     this.#period = periodOf(timeMs, lifetimeMs)
-    this.#isFresh ||= this.#isDiscarded || this.#renews || !previous.isSalted || before !== this.#period
+    this.#isFresh ||= this.#isDiscarded || this.#renews !== undefined || !previous.isSalted || before !== this.#period
     return isServer && ledger.header.isSalted === true
   }
 

@@ -122,13 +122,13 @@ export class LedgerRuns {
     const startMs = performance.now()
     // A restart begins with the old server's last save, which this node's server may lack.
     const mayDiffer = this.#coordinatedRestart.explainsDifference && !this.#isAlone(agreed)
-    const renewal = runner.needsCoordinatedRestart && (await this.#coordinatedRestart.isDue(ledger)) && { renews: true }
+    const renews = runner.needsCoordinatedRestart ? await this.#coordinatedRestart.findDue(ledger) : undefined
     this.#signal.throwIfAborted()
     runner.setLimits(contractLimits(config, agreed))
     if (this.#options.stateRepair.takeRewritten()) this.agreedRun = null
     const continues = this.agreedRun === ledger.header.result.stateRoot
     this.agreedRun = null
-    const execution = { ...executionOf(ledger, agreed), ...installed, ...renewal, continues, isUntimed: isAgreed }
+    const execution = { ...executionOf(ledger, agreed), ...installed, renews, continues, isUntimed: isAgreed }
     const outcome = await executeWithRetry(this.#options, execution)
     // The outcome says nothing about the contract when the directory has moved, or when a stop has killed the contract.
     lifecycle.directory.check()

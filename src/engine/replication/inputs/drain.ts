@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Logger } from 'pino'
+import type { RestartKind } from '../../../base/model/server-memory.ts'
 import { formatCount } from '../../../base/util/format.ts'
 import type { ContractRunner } from '../../../contract/index.ts'
 import type { UnfinishedWork } from '../../api/data.ts'
@@ -20,7 +21,7 @@ export interface DrainParts extends UnfinishedWork {
   peers: Pick<PeerChoice, 'validators'>
   driver: Pick<ConsensusDriver, 'quorum' | 'isValidator'>
   runner?: Pick<ContractRunner, 'serverMemory'>
-  executor?: { saveServer(mayWait: () => boolean): Promise<void> }
+  executor?: { saveServer(mayWait: () => boolean, kind: RestartKind): Promise<void> }
   signal: AbortSignal
   log: Logger
 }
@@ -45,9 +46,9 @@ type SaveParts = Pick<DrainParts, 'executor' | 'peers' | 'driver'>
 const hasQuorum = ({ peers, driver }: SaveParts): boolean =>
   peers.validators().length + Number(driver.isValidator) >= driver.quorum
 
-export async function saveServer(parts: SaveParts): Promise<void> {
+export async function saveServer(parts: SaveParts, kind: RestartKind = 'common'): Promise<void> {
   const endMs = performance.now() + SAVE_MS
-  await parts.executor?.saveServer(() => hasQuorum(parts) && performance.now() < endMs)
+  await parts.executor?.saveServer(() => hasQuorum(parts) && performance.now() < endMs, kind)
 }
 
 async function answerLastInputs(parts: DrainParts, startMs: number): Promise<void> {

@@ -26,9 +26,10 @@ function open(header: { seq: number }) {
     signal: new AbortController().signal,
     log: pino({ level: 'silent' })
   } as unknown as CoordinatedRestartOptions)
-  const isDue = (batch: Batch | null, seq = header.seq + 1, timeMs = 2000) =>
-    start.isDue({ header: { seq, timeMs }, inputs: batch ? [{ kind: 'batch', ...batch }] : [] } as unknown as Ledger)
-  return { start, offered, isDue }
+  const findDue = (batch: Batch | null, seq = header.seq + 1, timeMs = 2000) =>
+    start.findDue({ header: { seq, timeMs }, inputs: batch ? [{ kind: 'batch', ...batch }] : [] } as unknown as Ledger)
+  const isDue = async (...ledger: Parameters<typeof findDue>) => (await findDue(...ledger)) !== undefined
+  return { start, offered, findDue, isDue }
 }
 
 /** Follows protocols/agreed-world.md, as anybody can who knows a ledger's proposals. */
@@ -45,6 +46,15 @@ it('restarts the server for the batch that a node makes', async () => {
   await start.ask(SALTED.seq)
   expect(offered).toEqual([makeBatch(SALTED, 61_000)])
   expect(await isDue(offered[0] as Batch)).toBe(true)
+})
+
+it('runs the timers in the one restart that is asked for, also if that has had to wait', async () => {
+  const { start, offered, findDue } = open(SALTED)
+  await start.offer('timers')
+  const common = makeBatch(SALTED, 61_000)
+  for (let seq = 10; seq < 16; seq++) expect(await findDue(common, seq)).toBe('common')
+  expect(await findDue(offered[0] as Batch, 16)).toBeUndefined()
+  expect([await findDue(common, 17, 60_000), await findDue(common, 18, 60_001)]).toEqual(['timers', 'common'])
 })
 
 it('asks once after its own restart, when it has caught up', async () => {
