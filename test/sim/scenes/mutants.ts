@@ -239,5 +239,12 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
     'engine/replication/history/catch-up.ts',
     'votes.awaitsVotes(seq)',
     'false'
+  ),
+  mutant(
+    'genesis stored before the journal is noted',
+    'test/integration/engine/replication/second-loss.test.ts',
+    'engine/replication/disk.ts',
+    'const loss =',
+    'if (isFirstStart) await ledgers.putGenesis(genesis)\n  const loss ='
   )
 ]

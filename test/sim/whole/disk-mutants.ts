@@ -331,17 +331,5 @@ export const DISK_MUTANTS: WholeMutant[] = [
     ],
     expected: ['output-twice'],
     override: { ...QUIET, crashEveryMs: 300, powerShare: 0, allShare: 0, downMs: 10, damageRate: 0.7 }
-  },
-  {
-    name: 'genesis stored before the journal is noted',
-    replacements: [
-      {
-        file: 'engine/replication/disk.ts',
-        from: 'const abstentionReasons =',
-        to: 'if (isFirstStart) await ledgers.putGenesis(genesis)\n  const abstentionReasons ='
-      }
-    ],
-    expected: ['no-progress'],
-    override: { ...QUIET, n: 7, quorum: 5, crashEveryMs: 100, powerShare: 0, allShare: 1, downMs: 10, faultMs: 2000 }
   }
 ]

@@ -11,6 +11,7 @@ import { createJournalTrust } from '../../../../src/engine/replication/driver/jo
 import { ProposalPool } from '../../../../src/engine/replication/driver/proposal-pool.ts'
 import { KEYS } from '../../../../src/storage/ledger/keys.ts'
 import { LedgerDb } from '../../../../src/storage/ledger/leveldb/db.ts'
+import { LedgerStore } from '../../../../src/storage/ledger/store.ts'
 import { IDLE_PARTNERS } from '../../../helpers/driver-parts.ts'
 import { TRUE } from '../../../helpers/needs.ts'
 import { quickDir } from '../../../helpers/quick-dir.ts'
@@ -18,10 +19,17 @@ import { certify, log, makeConfig, makeLedger, SIGNERS } from '../../../unit/sto
 
 const START_MS = Date.UTC(2026, 0, 1)
 
-async function start(dir: string) {
+async function makeNode(): Promise<string> {
+  const parent = await mkdtemp(join(quickDir(), 'hp-loss-'))
+  onTestFinished(() => rm(parent, { recursive: true }))
+  const dir = join(parent, 'node')
+  await createContractDir(dir, { binary: TRUE, extra: { sandbox: 'off' } })
+  return dir
+}
+
+async function start(dir: string, lifecycle = new Lifecycle(dir, log)) {
   const config = await loadConfig(dir)
   const signer = new Signer(config.keys)
-  const lifecycle = new Lifecycle(dir, log)
   onTestFinished(() => lifecycle.stop())
   const disk = await openDisk({ ...config, consensus: makeConfig([signer, ...SIGNERS.slice(0, 3)]) }, log, lifecycle)
   const pool = new ProposalPool({ ...disk, signer, log, inputBytes: () => 1024, fetch: async () => [] })
@@ -48,13 +56,19 @@ async function start(dir: string) {
   return { driver, followUntilVoting }
 }
 
+it.each(['putMeta', 'putGenesis'] as const)('votes at once if its first start has ended at %s', async (step) => {
+  const dir = await makeNode()
+  const crash = vi.spyOn(LedgerStore.prototype, step).mockRejectedValue(new Error('killed'))
+  const lifecycle = new Lifecycle(dir, log)
+  await expect(start(dir, lifecycle).finally(() => crash.mockRestore())).rejects.toThrow('killed')
+  await lifecycle.stop()
+  expect((await start(dir)).driver.mayVote).toBe(true)
+})
+
 it.each([1, 2, 3])('abstains as far as before if ledger %i is damaged right after its abstention', async (seq) => {
   const clock = vi.spyOn(Date, 'now').mockReturnValue(START_MS)
   onTestFinished(() => clock.mockRestore())
-  const parent = await mkdtemp(join(quickDir(), 'hp-loss-'))
-  onTestFinished(() => rm(parent, { recursive: true }))
-  const dir = join(parent, 'node')
-  await createContractDir(dir, { binary: TRUE, extra: { sandbox: 'off' } })
+  const dir = await makeNode()
   expect(await (await start(dir)).followUntilVoting()).toBe(1)
   await rm(contractPaths(dir).journal)
   expect(await (await start(dir)).followUntilVoting()).toBe(4)
