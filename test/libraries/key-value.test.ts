@@ -147,6 +147,28 @@ it.each(commands)('keeps no replaced value beyond half an hour (%s)', async (...
   expect(await contract.run([['get', 'key 15']])).toEqual(['anonymous'])
 })
 
+it('rewrites few large values in one execution of a purge, and the same in each library', async () => {
+  const keys = Array.from({ length: 12 }, (_, index) => `doc ${10 + index}`)
+  const results = []
+  for (const argv of commands) {
+    const dir = await makeState()
+    const contract = new ContractDriver(dir, argv, true)
+    for (const key of keys) await contract.run([['set', key, key.padEnd(2_500_000)]])
+    await contract.run([['batch', '', keys.map((key) => [`${key} comment`, 'hello'])]])
+    contract.time += 1800
+    const written: number[] = []
+    for (let count = 0; count < 3; count++) {
+      const before = hashesOf(dir)
+      await contract.run([])
+      const made = Object.keys(hashesOf(dir)).filter((path) => !(path in before))
+      written.push(made.filter((path) => statSync(join(dir, 'state/kv.tree', path)).size > 2_500_000).length)
+    }
+    expect(written).toEqual([8, 4, 0])
+    results.push(hashesOf(dir))
+  }
+  for (const result of results) expect(result).toEqual(results[0])
+})
+
 it.each(commands)('purges a large store in steps, and again after half an hour (%s)', async (...argv) => {
   const dir = await makeState()
   const contract = new ContractDriver(dir, argv, true)

@@ -227,6 +227,9 @@ func (t *tree) apply(lines []string, now int64) {
 // between the starts of two, and the steps in one execution.
 const purgeSeconds, purgeSteps = 1800, 4
 
+// A step ends with the leaf that brings it to this size.
+const purgeStepBytes = 4 << 20
+
 // purgeNote says when the next purge may start, whether one is wanted, and the key at which the current one goes on, if any.
 var purgeNote = regexp.MustCompile(`^(\d{1,15}) ([01]) ((?:[^\t\n]*\t)?)\n$`)
 
@@ -254,15 +257,22 @@ func (t *tree) purge(now int64, hasChanged bool) {
 	}
 }
 
-// purgeFrom purges the keys from from to the end of the lowest inner node. It returns that end, which is empty after the last.
+// purgeFrom takes one step of a purge. It returns the key at which that has ended, which is empty after the last.
 func (t *tree) purgeFrom(from string) (end string) {
-	var due []string
-	endOfChild := ""
-	for n := t.getRoot(); len(n.children) > 0; n = t.load(n.children[n.childAt(from)]) {
-		due, end = append(due, n.lines[sort.SearchStrings(n.lines, from):]...), endOfChild
-		if next := n.childAt(from) + 1; next < len(n.children) {
-			endOfChild = keyOfLine(n.children[next])
+	var due, leaves []string
+	for n := t.getRoot(); len(n.children) > 0; n = t.load(leaves[0]) {
+		if len(leaves) > 1 {
+			end = keyOfLine(leaves[1])
 		}
+		due, leaves = append(due, n.lines[sort.SearchStrings(n.lines, from):]...), n.children[n.childAt(from):]
+	}
+	size := int64(0)
+	for _, leaf := range leaves {
+		if size >= purgeStepBytes {
+			end = keyOfLine(leaf)
+			break
+		}
+		size += must(os.Stat(t.dir + leaf[len(keyOfLine(leaf)):])).Size()
 	}
 	sort.Strings(due)
 	if end != "" {

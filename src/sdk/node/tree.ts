@@ -1,6 +1,6 @@
 /**
  * The storage engine of `ledger.state`: a B-epsilon tree with one small text file for each tree node. Changes are
- * buffered in the inner nodes, and move down in batches. A ledger thus writes few files whatever the store's size, and
+ * buffered in the inner nodes, and move down in batches. A change thus writes few files whatever the store's size, and
  * a lookup reads one path from the root, on which the entry nearest to the root wins.
  *
  * The files are part of the hashed state. The same changes must therefore give the same bytes on every node, and the
@@ -30,6 +30,8 @@ const BYTES_PER_MARK = 4
 const PURGE_SECONDS = 1800
 /** The steps of a purge in one execution. Each rewrites at most the leaves of one inner node. */
 const PURGE_STEPS = 4
+/** A step ends with the leaf that brings it to this size, since a single value may be much larger than a usual leaf. */
+const PURGE_STEP_BYTES = 4 << 20
 /** When the next purge may start, whether one is wanted, and the key at which the current one goes on, if any. */
 const PURGE_NOTE = /^(\d{1,15}) ([01]) ((?:[^\t\n]*\t)?)\n$/
 const CACHE_BYTES = 96 * 1024 * 1024
@@ -120,17 +122,13 @@ export class Tree {
     }
   }
 
-  /**
-   * The lists that may hold keys from `key` on, and the key from which on other lists are needed, if any. `innerEnd` is
-   * that key for all lists but the leaf's, which is the last.
-   */
-  listsAt(key: string): { lists: string[][]; end: string | undefined; innerEnd: string } {
+  /** The lists that may hold keys from `key` on, and the key from which on other lists are needed, if any. */
+  listsAt(key: string): { lists: string[][]; end: string | undefined } {
     const lists: string[][] = []
     let end: string | undefined
-    for (let node = this.#getRoot(), innerEnd = ''; ;) {
+    for (let node = this.#getRoot(); ;) {
       lists.push(node.lines)
-      if (node.children.length === 0) return { lists, end, innerEnd }
-      innerEnd = end ?? ''
+      if (node.children.length === 0) return { lists, end }
       const index = childAt(node, key)
       const next = node.children[index + 1]
       if (next !== undefined) end = keyOfLine(next)
@@ -162,10 +160,23 @@ export class Tree {
     if (text !== stored) fs.writeFileSync(path, text, 'latin1')
   }
 
-  /** Purges the keys from `from` to the end of the lowest inner node. Returns that end, which is empty after the last. */
+  /** Takes one step of a purge. Returns the key at which it has ended, which is empty after the last. */
   #purgeFrom(from: string): string {
-    const { lists, innerEnd: end } = this.listsAt(from)
-    lists.pop()
+    const lists: string[][] = []
+    let [leaves, end] = [[] as string[], '']
+    for (let node = this.#getRoot(); node.children.length > 0; node = this.#load(leaves[0] as string)) {
+      if (leaves[1] !== undefined) end = keyOfLine(leaves[1])
+      lists.push(node.lines)
+      leaves = node.children.slice(childAt(node, from))
+    }
+    let bytes = 0
+    for (const leaf of leaves) {
+      if (bytes >= PURGE_STEP_BYTES) {
+        end = keyOfLine(leaf)
+        break
+      }
+      bytes += fs.statSync(`${this.#dir}/${nameOf(leaf)}`).size
+    }
     const due = lists.flatMap((lines) => lines.slice(bisect(lines, from), end === '' ? undefined : bisect(lines, end)))
     if (due.length > 0) this.#write([], due.sort())
     return end

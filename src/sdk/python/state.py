@@ -132,7 +132,7 @@ class State:
 
     def _keys_from(self, at: bytes) -> tuple[list[bytes], bytes | None]:
         """All keys that any list has from `at` to before the second result."""
-        (lists, end, _), keys = self._tree.lists_at(at), set()
+        (lists, end), keys = self._tree.lists_at(at), set()
         for lines in (*lists, self._sorted_keys, self._files.keys):
             index = bisect_left(lines, at)
             some = [_key_of_line(line) for line in lines[index : index + self._SCAN_STEP + 1]]

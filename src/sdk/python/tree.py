@@ -76,6 +76,8 @@ class _Tree:
     # A purge moves all buffered lines into their leaves, so that no former value stays there. These are the least time
     # between the starts of two, and the steps in one execution.
     PURGE_SECONDS, PURGE_STEPS = 1800, 4
+    # A step ends with the leaf that brings it to this size.
+    PURGE_STEP_BYTES = 4 << 20
     CACHE_BYTES, LINE_OVERHEAD, LOADS_PER_SWEEP = 96 << 20, 48, 32
 
     def __init__(self, folder: bytes = b"state/kv.tree/") -> None:
@@ -101,17 +103,17 @@ class _Tree:
                 return b""
             children, lines = self._load(children[bisect_left(children, key + b"~", 1) - 1])
 
-    def lists_at(self, key: bytes) -> tuple[list[list[bytes]], bytes | None, bytes | None]:
-        """The lists that may hold keys from `key` on, and where the leaf and the lowest inner node end, if they do."""
+    def lists_at(self, key: bytes) -> tuple[list[list[bytes]], bytes | None]:
+        """The lists that may hold keys from `key` on, and where the leaf ends, if it does."""
         children, lines = self._root or self._read_root()
-        lists, end, inner_end = [lines], None, None
+        lists, end = [lines], None
         while children:
-            inner_end, index = end, bisect_left(children, key + b"~", 1)
+            index = bisect_left(children, key + b"~", 1)
             if index < len(children):
                 end = _key_of_line(children[index])
             children, lines = self._load(children[index - 1])
             lists.append(lines)
-        return lists, end, inner_end
+        return lists, end
 
     def apply(self, changes: list[bytes], now: int) -> None:
         """Writes sorted changes to the files, and goes on with a purge. `now` is the ledger's time in seconds."""
@@ -139,12 +141,26 @@ class _Tree:
                 file.write(data)
 
     def _purge_from(self, start: bytes) -> bytes:
-        """Purges the keys from `start` to the end of the lowest inner node. Returns that end, which is empty after the last."""
-        (*lists, _leaf), _, end = self.lists_at(start)
+        """Takes one step of a purge. Returns the key at which it has ended, which is empty after the last."""
+        children, lines = self._root or self._read_root()
+        lists: list[list[bytes]] = []
+        leaves: list[bytes] = []
+        end, size = b"", 0
+        while children:
+            if len(leaves) > 1:
+                end = _key_of_line(leaves[1])
+            lists.append(lines)
+            leaves = children[bisect_left(children, start + b"~", 1) - 1 :]
+            children, lines = self._load(leaves[0])
+        for leaf in leaves:
+            if size >= self.PURGE_STEP_BYTES:
+                end = _key_of_line(leaf)
+                break
+            size += os.stat(self._folder + leaf.partition(b"\t")[2]).st_size
         due = [line for each in lists for line in each[bisect_left(each, start) : bisect_left(each, end) if end else None]]
         if due:
             self._write([], sorted(due))
-        return end or b""
+        return end
 
     def _write(self, changes: list[bytes], due: list[bytes]) -> None:
         os.makedirs(self._folder, exist_ok=True)
