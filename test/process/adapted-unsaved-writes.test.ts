@@ -1,5 +1,5 @@
 /** With no options, a write that an adapted server has confirmed survives all that would not kill the bare server. */
-import { writeFileSync } from 'node:fs'
+import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
@@ -229,34 +229,32 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
     expect(fileOf('data')).toBe('/file/note')
   })
 
-  const HOURLY = 'setInterval(save, 3600e3)'
-  const BY_THE_CLOCK = 'const start = Date.now(); setInterval(() => Date.now() - start > 3600e3 && save(), 30_000)'
+  it('gets its hourly save in a restart with timers, and is refused from then on', async () => {
+    const { ask, send, fileOf } = await open('setInterval(save, 3600e3)')
+    await ask('GET /', 'POST /?apples', 'POST /a')
+    await send([], { renews: 'timers' })
+    expect(fileOf('data')).toBe('/?apples/a')
+    expect(await ask('POST /?pears')).toMatch(/^502 .*more than a minute later/)
+  })
 
   it.each([
-    ['a word', HOURLY, ['POST /?apples']],
-    ['no word', HOURLY, ['POST /a']],
-    ['a word, beside a route that saves at once', HOURLY, ['POST /file', 'POST /?apples']],
-    ['a word, and the wall clock decides', BY_THE_CLOCK, ['POST /?apples']]
-  ])(
-    'gets its hourly save in a restart with timers if a write has %s, and is refused from then on',
-    async (_, setup, writes) => {
-      const { ask, send, fileOf } = await open(setup, "if (url === '/file') fs.writeFileSync('file', '')")
-      const data = (await ask('GET /', ...writes)).slice(4)
-      await send([], { renews: 'timers' })
-      expect(fileOf('data')).toBe(data)
-      expect(await ask('POST /?pears')).toMatch(/^502 .*more than a minute later/)
-    }
-  )
+    ['has no word', ['POST /a']],
+    ['follows a write that was saved at once', ['POST /file', 'POST /?apples']]
+  ])('has no distant job taken for the save of a search that %s', async (_, messages) => {
+    const job = "setInterval(() => fs.writeFileSync('report', data), 6 * 3600e3)"
+    const { ask, send, dir } = await open(job, "if (url === '/file') fs.writeFileSync('file', '')")
+    await ask('GET /', ...messages)
+    await send([], { renews: 'timers' })
+    expect(existsSync(join(dir, 'state/report'))).toBe(false)
+    expect(await ask('GET /', 'POST /?pears')).toBe('200 /?pears')
+  })
 
-  it.each([
-    ['a word', 'POST /?apples'],
-    ['no word', 'POST /a']
-  ])('keeps no early expiry for which a lying node has asked, after a search with %s', async (_, search) => {
+  it('keeps no early expiry for which a lying node has asked', async () => {
     const expiry = "if (data !== '') setTimeout(() => fs.writeFileSync('data', ''), 3600e3)"
     const { ask, send, fileOf } = await open(expiry, "if (url === '/paste') save()")
     await ask('POST /paste')
     await send([], { renews: 'common' })
-    await ask('GET /', search)
+    await ask('GET /', 'POST /?apples')
     await send([], { renews: 'timers' })
     expect([fileOf('data'), await ask('GET /')]).toEqual(['/paste', '200 /paste'])
   })

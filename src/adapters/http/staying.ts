@@ -267,11 +267,12 @@ export class Staying {
     const hasDrainWritten = (await findSave()) !== null
     const findLaterSave = await this.late.watchSaves()
     const drained = this.#holdsUnsaved ? hashData(this.changes) : null
-    const isDistant = running.runsDistantTimers && this.#holdsUnsaved && !habits.has('stop')
+    // Beside a server that saves at once or on SIGTERM, a distant timer is more likely a job, and has data to expire.
+    const isDistant =
+      running.runsDistantTimers && !this.#unsavedWords.isEmpty && !(habits.has('at-once') || habits.has('stop'))
     if (!isDistant)
       await runTimersUntil(async () => !this.#holdsUnsaved || (await findSave()) !== null, LAST_DRAIN_MS, DRAIN_MS)
-    else if (await saveByDistantTimer(this.changes, this.late, this.#unsavedWords, habits.has('at-once')))
-      habits.add('stop')
+    else if (await saveByDistantTimer(this.late, this.#unsavedWords)) habits.add('stop')
     const hasSavedWord = await this.#words.watch()
     await this.late.terminate(server)
     this.late.mayTakeLong = false

@@ -112,11 +112,10 @@ const ONLY_HOURLY = `process.removeAllListeners('SIGTERM')
 setInterval(() => isDirty && fs.writeFileSync('notes', notes), 3600e3)`
 
 it('loses no write that only an hourly timer saves, and refuses further ones', LONG, async () => {
-  const { cluster, call, readAll, awaitLog } = await open(2, { setup: ONLY_HOURLY })
+  const { call, readAll, awaitLog } = await open(2, { setup: ONLY_HOURLY })
   expect([await call('GET /login'), await call('POST /notes?apples')]).toEqual(['200', '200 apples'])
   await awaitLog('the adapted server was stopped in a ledger')
-  await cluster.waitUntilSettled()
-  expect(readAll('state/notes')).toEqual(['apples', 'apples'])
+  await expect.poll(() => readAll('state/notes'), { timeout: 240_000 }).toEqual(['apples', 'apples'])
   await call('GET /login')
   expect(await call('POST /notes?pears')).not.toMatch(/^200/)
   expect(readAll('state/notes')).toEqual(['apples', 'apples'])
