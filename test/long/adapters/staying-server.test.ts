@@ -34,6 +34,7 @@ require('http').createServer(({ url, method, headers, socket }, response) => {
   }
   if (route === 'differing') return response.end(/\\S+ .hp-contract.state /.exec(fs.readFileSync('/proc/self/mountinfo'))[0])
   if (route === 'export') return response.end(sessions.has(headers.cookie) ? 'p'.repeat(9e6) : 'x'.repeat(7e6))
+  if (route === 'stream') return response.write('x'.repeat(7e6), () => response.end(sessions.has(headers.cookie) ? 'own' : ''))
   if (route === 'dated') return response.end(headers.cookie ? crypto.randomUUID() + 'x'.repeat(7e6) : 'log in')
   if (route === 'large') return response.end('x'.repeat(7e6))
   if (!sessions.has(headers.cookie)) return response.writeHead(401).end()
@@ -114,6 +115,7 @@ it('keeps its logins through a page that differs between nodes, and serves more 
   // A server for reads lacks the session, but can show that it honours a cookie.
   const downloads = [await call('GET /large'), await call('GET /dated'), await call('GET /export')]
   expect(downloads).toEqual(['200 7000000', '200 7000036', expect.stringMatching(/^502 .*lacks your session/)])
+  expect(await call('GET /stream')).toMatch(/^502 .*lacks your session/)
   for (let count = 0; count < 8; count++) {
     const statuses = await Promise.all(Array.from({ length: 100 }, () => call('GET /')))
     expect(new Set(statuses)).toEqual(new Set(['200']))
