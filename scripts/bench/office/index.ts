@@ -1,5 +1,5 @@
 /** `npm run bench office` compares the web guide's application with PocketBase. The method is in docs/development/benchmarks.md. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { availableParallelism, cpus, homedir, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { PACKAGE_DIR } from '../../../dist/base/util/package.js'
@@ -10,7 +10,7 @@ import type { Site } from '../rival/cluster.ts'
 import { prepareProcess, readBuild } from '../rival/series.ts'
 import { startHp } from './hp.ts'
 import { startPocketBase } from './pocketbase.ts'
-import { formatReport, RIVAL, type Start, withReport } from './report.ts'
+import { formatReport, RIVAL, type Start } from './report.ts'
 import { type Figures, Office, type Server } from './scene.ts'
 
 const USAGE = `usage: npm run bench office -- [options]
@@ -22,7 +22,6 @@ const USAGE = `usage: npm run bench office -- [options]
   --this DIR     the built copy whose node, template and guide run (default: this one)
   --alone        leaves PocketBase out
   --outage       at the end, kills a node under the open pages, lets them return, and then loads all pages at once
-  --publish      writes the table into docs/figures.md
   --cache DIR    keeps PocketBase, which is built with Go (default: ~/.cache/hp-p2p-bench)`
 
 const WARM_UP_ORDERS = { first: 60, later: 3 }
@@ -38,7 +37,6 @@ const { values } = parseOptions(USAGE, {
     this: { type: 'string', default: PACKAGE_DIR },
     alone: { type: 'boolean' },
     outage: { type: 'boolean' },
-    publish: { type: 'boolean' },
     cache: { type: 'string', default: join(homedir(), '.cache/hp-p2p-bench') }
   }
 })
@@ -130,5 +128,3 @@ const command = ['npm run bench office --', ...process.argv.slice(3)].join(' ')
 const machine = `${availableParallelism()} cores (${cpus()[0]?.model.trim()}), with Node.js ${process.version.slice(1)}`
 const report = `\`${command}\` ran on ${machine}.\n\n${formatReport(starts)}`
 console.log(report)
-const page = join(PACKAGE_DIR, 'docs/figures.md')
-if (values.publish) writeFileSync(page, withReport(readFileSync(page, 'utf8'), report))

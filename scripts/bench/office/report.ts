@@ -1,10 +1,9 @@
-/** The table of the office, and its place in docs/figures.md. */
+/** The table of the office. */
 import { formatFigure, formatRatio, formatTable } from '../bank/report.ts'
 import { compare, geometricMean } from '../bank/statistics.ts'
 import type { Figures } from './scene.ts'
 
 export const RIVAL = 'PocketBase'
-const MARKED = /(<!-- `npm run bench office` writes this part\. -->\n).*?(<!-- End of the office's part\. -->)/s
 
 /** The figures of one fresh start of all servers. */
 export type Start = ({ server: string; pages: number } & Figures)[]
@@ -30,9 +29,4 @@ export function formatReport(starts: readonly Start[]): string {
     ['Pages', 'Server', 'Starts', 'Latency', 'Ratio', '95th percentile', 'CPU time per order', 'Ratio', 'Errors'],
     rows.map(({ server, pages }) => formatLine(starts, server, pages))
   )
-}
-
-export function withReport(page: string, report: string): string {
-  if (!MARKED.test(page)) throw new Error("the page has lost the markers around the office's results")
-  return page.replace(MARKED, (_, start: string, end: string) => `${start}\n${report}\n\n${end}`)
 }

@@ -1,6 +1,6 @@
 import { openLibrary } from './libc.ts'
 
-/** A call takes a few milliseconds, and memory that is needed again costs page faults. */
+/** A call pauses the node for a few milliseconds, or tens in a large heap, and memory that is needed again costs page faults. */
 export const TRIM_EVERY_MS = 30_000
 
 /**
