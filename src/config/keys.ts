@@ -296,7 +296,7 @@ const nodeKeys = {
   }),
   pubmaxrefused: integerKey({
     min: 0,
-    max: Number.MAX_SAFE_INTEGER,
+    max: 2 ** 40,
     fallback: 32 * 1024 * 1024,
     unit: 'a number of bytes',
     doc: 'Maximum bytes a day that strangers’ refused requests add to the history through this node. 0 means no limit.'
