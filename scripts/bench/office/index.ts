@@ -51,7 +51,7 @@ const readCounts = (option: 'pages' | 'crowd' | 'nodes'): number[] =>
   values[option]?.split(',').map((word) => readCount(word, option, 1)) ?? []
 const [usual, crowd] = [readCounts('pages'), readCounts('crowd')]
 const seconds = readCount(values.seconds, 'seconds', 1)
-const wantedStarts = readCount(values.starts, 'starts', values.publish ? STARTS_MIN : 1)
+const wantedStarts = readCount(values.starts, 'starts', 1)
 const build = readBuild('this', values.this)
 
 const contenders = [...new Set(readCounts('nodes'))].map(

@@ -201,7 +201,8 @@ async function shutDownAdapter(process: ResidentProcess, started: StartSpec, con
     )
   }
   await supervisor.attend(asShutdown(process), spec.limits, { onStarted }).finally(cancelTimeout)
-  if (runsTimers && (await process.ended).exitCode !== 0) supervisor.kill(RAN_EARLY)
+  const exit = await process.ended
+  if (runsTimers && (exit instanceof Error || exit.exitCode !== 0)) supervisor.kill(RAN_EARLY)
   supervisor.settleLogs(process.logs, DONE)
   passWarnings(process, started, context)
 }

@@ -76,7 +76,7 @@ async function play(settings: Server | null, all: Ledger[]): Promise<Line[]> {
     const messages = requests.map(
       ({ steps, exits }) => `${settings ? `POST /${exits ? 'exit' : ''} ` : ''}${JSON.stringify(steps)}`
     )
-    const renews = restart === 'coordinated'
+    const renews = restart === 'coordinated' ? 'common' : undefined
     await run(messages, { timeMs: Date.now() + aheadMs, continues: restart !== 'killed', renews })
     const texts = existsSync(path) ? readFileSync(path, 'utf8').trimEnd().split('\n') : []
     const oldPid = renews && settings ? lines.at(-1)?.pid : undefined

@@ -835,11 +835,11 @@ describe('slow executions', () => {
     let nowMs = performance.now()
     const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
     const coordinatedRestarts = new Set<number>()
-    const isDue = vi.spyOn(CoordinatedRestart.prototype, 'isDue')
-    isDue.mockImplementation(async ({ header }) => coordinatedRestarts.has(header.seq))
+    const findDue = vi.spyOn(CoordinatedRestart.prototype, 'findDue')
+    findDue.mockImplementation(async ({ header }) => (coordinatedRestarts.has(header.seq) ? 'common' : undefined))
     onTestFinished(() => {
       clock.mockRestore()
-      isDue.mockRestore()
+      findDue.mockRestore()
     })
     const rig = new Rig({ genesisConfig: { interface: 'hotpocket' } })
     const { runner } = rig.options
@@ -913,7 +913,7 @@ describe('a node that returns with a new adapted server', () => {
     expect([rig.executed, rig.copied, reported]).toEqual([[1, 2], [rootAfter(1002)], []])
     expect(ask).toHaveBeenCalledOnce()
 
-    vi.spyOn(StartRequests.prototype, 'isDue').mockResolvedValueOnce(true)
+    vi.spyOn(StartRequests.prototype, 'findDue').mockResolvedValueOnce('common')
     rig.closeTo(4)
     await rig.waitUntilIdle()
     await outvote()
