@@ -237,6 +237,22 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
     expect(await ask('POST /?pears')).toMatch(/^502 .*more than a minute later/)
   })
 
+  it.each([2, 30])('keeps a save that was due %i s after a restart with timers had begun', async (seconds) => {
+    const { ask, send, fileOf } = await open(`setInterval(save, 3600e3 + ${seconds}e3)`)
+    await ask('GET /', 'POST /?apples')
+    await send([], { minutes: 60, renews: 'timers' })
+    expect(fileOf('data')).toBe('/?apples')
+  })
+
+  it('runs no timer that comes long after its distant save', async () => {
+    const { ask, send, fileOf } = await open(
+      "setInterval(save, 20 * 60e3); setTimeout(() => save(data = ''), 45 * 60e3)"
+    )
+    await ask('GET /', 'POST /?apples')
+    await send([], { renews: 'timers' })
+    expect(fileOf('data')).toBe('/?apples')
+  })
+
   it.each([
     ['has no word', ['POST /a']],
     ['follows a write that was saved at once', ['POST /file', 'POST /?apples']]

@@ -9,10 +9,10 @@
  */
 import { failLedger } from '../program.ts'
 import { world } from '../world.ts'
-import { type LateWrites, PROBE_MS } from './late-writes.ts'
-import type { SentWords } from './sent-words.ts'
+import { DRAIN_MS, type LateWrites, PROBE_MS } from './late-writes.ts'
 
-const STEP_MS = 3_600_000
+/** Steps grow to this share of the time that has passed, so that a fast ticker costs little. */
+const STEP_SHARE = 1 / 8
 
 /** Runs timers until `isDone`. Each step ends at its last timer, so it takes the next one too. */
 export async function runTimersUntil(
@@ -23,17 +23,22 @@ export async function runTimersUntil(
   for (let ms = 0; ms < limitMs && !(await isDone());) {
     const firstMs = world.findFirstTimer(limitMs - ms)
     if (firstMs === null) return
-    const stepMs = Math.max(firstMs + 1, stepMinMs)
+    const stepMs = Math.max(firstMs + 1, stepMinMs, Math.floor(ms * STEP_SHARE))
     world.runAhead(stepMs, 'monotonic')
     ms += stepMs
   }
 }
 
-/** Returns true if a timer has saved one of the words. Fails the execution if timers have only written something else. */
-export async function saveByDistantTimer(late: LateWrites, words: SentWords): Promise<boolean> {
+/**
+ * Returns true if a timer has saved a word. Fails the execution if timers have only written something else.
+ *
+ * @param hasWord has watched since before the drain, in which that timer may have been due
+ */
+export async function saveByDistantTimer(late: LateWrites, hasWord: () => boolean): Promise<boolean> {
   const findWrite = await late.watchSaves()
-  const hasWord = await words.watch()
-  await runTimersUntil(async () => (await findWrite()) !== null && hasWord(), PROBE_MS, STEP_MS)
-  if ((await findWrite()) === null) return false
-  return hasWord() || failLedger('the timers of the next day have written something other than a save')
+  // Searching for a write also collects what has been saved beside the code.
+  await runTimersUntil(() => findWrite().then(hasWord), PROBE_MS, DRAIN_MS)
+  const hasWritten = (await findWrite()) !== null
+  if (hasWord()) return true
+  return hasWritten && failLedger('the timers of the next day have written something other than a save')
 }

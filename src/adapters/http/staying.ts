@@ -141,6 +141,12 @@ export class Staying {
     return !habits.has('at-once') && (habits.has('timer') || habits.has('stop'))
   }
 
+  /** Beside a server that saves at once or on SIGTERM, a distant timer is more likely a job, and has data to expire. */
+  get #runsDistantTimers(): boolean {
+    if (!running.runsDistantTimers || this.#learnt.has('at-once') || this.#learnt.has('stop')) return false
+    return this.#holdsUnsaved && !this.#unsavedWords.isEmpty
+  }
+
   #needsSave({ isWrite, isSaved, isPage }: Confirmed): boolean {
     return !isSaved && !isPage && (isWrite || this.#savesOnlyLate)
   }
@@ -263,16 +269,14 @@ export class Staying {
     const habits = this.#learnt
     this.late.mayTakeLong = true
     const findSave = await this.late.watchSaves()
+    const hasUnsavedWord = this.#runsDistantTimers ? await this.#unsavedWords.watch() : null
     await this.late.drain(server, async () => false)
     const hasDrainWritten = (await findSave()) !== null
     const findLaterSave = await this.late.watchSaves()
     const drained = this.#holdsUnsaved ? hashData(this.changes) : null
-    // Beside a server that saves at once or on SIGTERM, a distant timer is more likely a job, and has data to expire.
-    const isDistant =
-      running.runsDistantTimers && !this.#unsavedWords.isEmpty && !(habits.has('at-once') || habits.has('stop'))
-    if (!isDistant)
+    if (hasUnsavedWord === null)
       await runTimersUntil(async () => !this.#holdsUnsaved || (await findSave()) !== null, LAST_DRAIN_MS, DRAIN_MS)
-    else if (await saveByDistantTimer(this.late, this.#unsavedWords)) habits.add('stop')
+    else if (await saveByDistantTimer(this.late, hasUnsavedWord)) habits.add('stop')
     const hasSavedWord = await this.#words.watch()
     await this.late.terminate(server)
     this.late.mayTakeLong = false

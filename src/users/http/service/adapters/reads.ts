@@ -141,7 +141,7 @@ async function finishDeferred(parts: AdapterParts, call: Call, given: HttpReques
   const part = findPart(page.headers)
   // Without a length, the digest would not tell an export from one that adds the user's own rows at its end.
   const length = part === null ? page.body.length : part.length
-  const isSame = length !== null && digestOfPage(page, length) === digest
+  const isSame = (length !== null || !hasCredentials(given)) && digestOfPage(page, length) === digest
   const isProven = !needsMemory || isSame || (part !== null && (await refusesStranger(given, readPart)))
   if (isContradicted || !isProven) return await send(exchange, agreed)
   // A server that does not know the caller's session may replace or delete its cookie.
