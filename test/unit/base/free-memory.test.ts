@@ -18,6 +18,8 @@ mock.timers.tick(TRIM_EVERY_MS)
 console.log((before - process.memoryUsage.rss()) / 2 ** 20)`
 
 it('returns freed memory that lies between blocks in use', needs('glibc', 'glibcVersionRuntime' in header), () => {
-  const printed = execFileSync(process.execPath, ['--input-type=module', '--eval', SCRIPT], { encoding: 'utf8' })
+  // glibc's check for heap corruption, which the release check turns on, replaces the allocator by one that never trims.
+  const env = { ...process.env, LD_PRELOAD: undefined }
+  const printed = execFileSync(process.execPath, ['--input-type=module', '--eval', SCRIPT], { encoding: 'utf8', env })
   expect(Number(printed)).toBeGreaterThan(32)
 })
