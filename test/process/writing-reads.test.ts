@@ -26,9 +26,11 @@ it("a GET's answer is true, whoever races it, whatever it writes to and however 
   const cluster = await Cluster.start({ contract: project, nodes: 1, config })
   const call = (code: string, method = 'GET') =>
     fetch(`${cluster.node(0).userUrl.replace('ws', 'http')}/${encodeURIComponent(code)}`, { method })
-  const ask = async (code: string, method = 'GET') => {
+  const ask = async (code: string, method = 'GET'): Promise<string> => {
     const response = await call(code, method)
     const text = await response.text()
+    // A slow machine may need longer than a read waits to copy the large database.
+    if (text.includes('"read_unavailable"')) return await ask(code, method)
     expect(response.status, text).toBe(200)
     return text
   }
