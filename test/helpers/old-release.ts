@@ -71,6 +71,11 @@ export function buildRelease(commit: string, dir: string): string {
   return join(dist, 'cli', 'bin.cjs')
 }
 
+/** Call this before a file's tests. On a new machine the build takes minutes, which must not count against one of them. */
+export function buildPreviousAhead(dir: string): void {
+  if (hasCommit(PREVIOUS_RELEASE.commit)) buildRelease(PREVIOUS_RELEASE.commit, dir)
+}
+
 /** Returns a folder that `make` has filled once. Test files run side by side, so it gets its name only when it is complete. */
 function cached(name: string, make: (dir: string) => void): string {
   const path = join(CACHE, name)

@@ -10,11 +10,13 @@ import { onCleanup } from '../helpers/cleanup.ts'
 import { runCli } from '../helpers/cli.ts'
 import { makeTempDir } from '../helpers/cluster.ts'
 import { skipFor } from '../helpers/needs.ts'
-import { buildRelease, hasCommit, PREVIOUS_RELEASE } from '../helpers/old-release.ts'
+import { buildPreviousAhead, buildRelease, hasCommit, PREVIOUS_RELEASE } from '../helpers/old-release.ts'
 import { type RunningNetwork, startDevnet } from '../helpers/release.ts'
 import { findTracingLack } from '../helpers/tracing-lack.ts'
 import { writeTree } from '../helpers/trees.ts'
 import { waitUntil } from '../helpers/wait.ts'
+
+buildPreviousAhead(await makeTempDir())
 
 const POLL = { timeout: 120_000, interval: 200 }
 const PROJECT = {

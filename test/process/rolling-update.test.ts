@@ -5,14 +5,16 @@ import { expect, it } from 'vitest'
 import { WIRE } from '../../src/base/model/wire.ts'
 import { STORAGE_FORMAT } from '../../src/base/util/storage-format.ts'
 import { checkOneChain } from '../helpers/chain.ts'
-import { Cluster } from '../helpers/cluster.ts'
+import { Cluster, makeTempDir } from '../helpers/cluster.ts'
 import { IS_LONG } from '../helpers/long.ts'
 import { MAIN } from '../helpers/node-process.ts'
-import { buildRelease, hasCommit, PREVIOUS_RELEASE } from '../helpers/old-release.ts'
+import { buildPreviousAhead, buildRelease, hasCommit, PREVIOUS_RELEASE } from '../helpers/old-release.ts'
 import { HOST } from '../helpers/ports.ts'
 import { lacking, PAUSE_MS, wireAt } from '../helpers/rolling-update.ts'
 import { Talker } from '../helpers/talker.ts'
 import { warningsOf } from '../helpers/warnings.ts'
+
+buildPreviousAhead(await makeTempDir())
 
 const USERS = 3
 /** Busy users take the CPU from the node that is starting, and so prolong each update. */
