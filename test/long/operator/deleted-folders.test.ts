@@ -2,9 +2,9 @@
 import { cpSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { callCli } from '../helpers/call-cli.ts'
-import { Cluster, makeTempDir } from '../helpers/cluster.ts'
-import type { NodeProcess } from '../helpers/node-process.ts'
+import { callCli } from '../../helpers/call-cli.ts'
+import { Cluster, makeTempDir } from '../../helpers/cluster.ts'
+import type { NodeProcess } from '../../helpers/node-process.ts'
 
 const top = await makeTempDir()
 const project = join(top, 'project')

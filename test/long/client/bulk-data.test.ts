@@ -7,17 +7,17 @@ import { type AddressInfo, connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { describe, expect, it } from 'vitest'
-import { onCleanup } from '../helpers/cleanup.ts'
-import { type CliResult, runCli } from '../helpers/cli.ts'
-import { NEEDS_PYTHON } from '../helpers/needs.ts'
-import { ProjectNetwork } from '../helpers/project-network.ts'
-import { findPython } from '../helpers/python.ts'
+import { onCleanup } from '../../helpers/cleanup.ts'
+import { type CliResult, runCli } from '../../helpers/cli.ts'
+import { NEEDS_PYTHON } from '../../helpers/needs.ts'
+import { ProjectNetwork } from '../../helpers/project-network.ts'
+import { findPython } from '../../helpers/python.ts'
 
 const pathOf = (path: string) => new URL(path, import.meta.url).pathname
 const network = await ProjectNetwork.create()
 const settings = join(network.project, 'contract.json')
 await writeFile(settings, JSON.stringify({ ...JSON.parse(await readFile(settings, 'utf8')), gate: true }))
-await copyFile(pathOf('../fixtures/clients/imported.mjs'), join(network.project, 'bin/contract.mjs'))
+await copyFile(pathOf('../../fixtures/clients/imported.mjs'), join(network.project, 'bin/contract.mjs'))
 const node = await network.start(await network.found('node'))
 const client = (args: string[], input?: string | Buffer) => runCli(['client', node.userUrl, ...args], undefined, input)
 
@@ -95,7 +95,7 @@ async function openCuttingProxy(): Promise<{ url: string; cuts: number }> {
   return proxy
 }
 
-const PYTHON_ENV = { ...process.env, PYTHONPATH: pathOf('../../dist/sdk'), PYTHONDONTWRITEBYTECODE: '1' }
+const PYTHON_ENV = { ...process.env, PYTHONPATH: pathOf('../../../dist/sdk'), PYTHONDONTWRITEBYTECODE: '1' }
 
 type Upload = (url: string, path: string, message: string) => Promise<CliResult>
 
@@ -104,7 +104,7 @@ const byPython: Upload = (...args) =>
   new Promise((resolve) => {
     execFile(
       findPython(),
-      [pathOf('../fixtures/clients/uploader.py'), ...args],
+      [pathOf('../../fixtures/clients/uploader.py'), ...args],
       { env: PYTHON_ENV },
       (error, stdout, stderr) => resolve({ code: Number(error?.code ?? 0), stdout, stderr })
     )

@@ -2,13 +2,13 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { openNetwork } from '../../src/cli/devnet/network.ts'
-import { runCli, runJson } from '../helpers/cli.ts'
-import { makeTempDir } from '../helpers/cluster.ts'
-import { NEEDS_LINUX } from '../helpers/needs.ts'
-import { editConfig, onFreePorts } from '../helpers/node-dir.ts'
-import { findFreeRow } from '../helpers/ports.ts'
-import { writeTree } from '../helpers/trees.ts'
+import { openNetwork } from '../../../src/cli/devnet/network.ts'
+import { runCli, runJson } from '../../helpers/cli.ts'
+import { makeTempDir } from '../../helpers/cluster.ts'
+import { NEEDS_LINUX } from '../../helpers/needs.ts'
+import { editConfig, onFreePorts } from '../../helpers/node-dir.ts'
+import { findFreeRow } from '../../helpers/ports.ts'
+import { writeTree } from '../../helpers/trees.ts'
 
 const FORBIDDEN = `#!/bin/sh
 [ "$1" = --version ] && exec echo bubblewrap 0.9.0
