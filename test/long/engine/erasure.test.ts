@@ -29,6 +29,8 @@ def handle(request, ledger):
     if command == "delete":
         os.remove("state/" + ledger.state.get("note"))
         ledger.state.delete("note")
+        # The first write has started a purge, and the next would be due in half an hour. Without its note, it is due now.
+        os.remove("state/kv.tree.purge")
         ledger.db.execute("delete from note where rowid > 0")
     print(ledger.state.get("note", "nothing"))
     return ledger.state.get("note", "nothing")
