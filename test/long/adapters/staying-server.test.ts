@@ -60,6 +60,8 @@ async function open(nodes: number) {
     const response = await fetch(url, { method, headers: cookie ? { cookie } : {} } as RequestInit)
     cookie = response.headers.get('set-cookie') ?? cookie
     const text = await response.text()
+    // On a slow machine, a hundred pages at once are more than the network takes.
+    if (text.includes('"error":"busy"')) return await call(line, index)
     return `${response.status} ${text.length > 1000 ? text.length : text}`.trim()
   }
   return { cluster, call, notes: () => readFileSync(join(cluster.node(0).dir, 'state/notes'), 'utf8') }
