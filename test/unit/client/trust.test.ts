@@ -229,7 +229,10 @@ describe('a read at an untrusted node', () => {
   it('refuses the branch that a recovery gave up', async () => {
     const recoveries = [new PaperNetwork().recover(SIGNERS.slice(0, 2)).hash]
     const openWebSocket = claiming('public_challenge', { recoveries })
-    expect(await codeOf((await visit({}, { recoveries, openWebSocket })).client.read('price'))).toBe('unproven')
+    for (const named of [`${recoveries[0]}`, `1:${recoveries[0]}`]) {
+      const { client } = await visit({}, { recoveries: [named], openWebSocket })
+      expect(await codeOf(client.read('price')), named).toBe('unproven')
+    }
     expect(await codeOf(visit({}, { openWebSocket }))).toBe('connect_failed')
   })
 
