@@ -1,10 +1,10 @@
 /** Both clients must read the variables alike. Nothing here opens a connection. */
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
 import { findProxy, readProxy } from '../../../../src/base/net/proxy-settings.ts'
 import { classifyDialError } from '../../../../src/network/dial-outcome.ts'
-import { NEEDS_PYTHON } from '../../../helpers/needs.ts'
+import { needs } from '../../../helpers/needs.ts'
 import { findPython } from '../../../helpers/python.ts'
 
 const basic = (pair: string) => `Basic ${btoa(pair)}`
@@ -54,7 +54,9 @@ it.each(ROUTES)('dials %s with NO_PROXY=%s only directly: %s', (host, NO_PROXY, 
   expect(findProxy(host, { HTTPS_PROXY: 'p:1', NO_PROXY }) === null).toBe(isDirect)
 })
 
-it('the Python client chooses the same routes', NEEDS_PYTHON, () => {
+const hasPython = spawnSync('python3', ['-c', 'import sys; sys.exit(sys.version_info < (3, 15))']).status === 0
+
+it('the Python client chooses the same routes', needs('Python 3.15', hasPython), () => {
   const program = `import json, os, sys
 from python_client.proxy import _find_proxy
 for host, os.environ["NO_PROXY"], _ in json.load(sys.stdin): print(json.dumps(not _find_proxy(host)))`
