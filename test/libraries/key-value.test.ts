@@ -153,7 +153,8 @@ it('rewrites few large values in one execution of a purge, and the same in each 
   for (const argv of commands) {
     const dir = await makeState()
     const contract = new ContractDriver(dir, argv, true)
-    await contract.run([['batch', '', keys.map((key) => [key, key.padEnd(2_500_000)])]])
+    // In one ledger, they would make the first purge last until the comments are there.
+    for (const key of keys) await contract.run([['set', key, key.padEnd(2_500_000)]])
     await contract.run([['batch', '', keys.map((key) => [`${key} comment`, 'hello'])]])
     contract.time += 1800
     const written: number[] = []
