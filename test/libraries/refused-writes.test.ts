@@ -179,9 +179,12 @@ describe('the node', () => {
 
   it('undoes a write that follows more refusals than the kernel queues, which cost other programs no run', async () => {
     const run = await start('node')
-    const flood = Array.from({ length: 9000 }, () => 'refuse')
+    // A refusal is two of the 16,384 events. The further runs grow with the refusals that the kernel has not reported.
+    const flood = Array.from({ length: 8200 }, () => 'refuse')
     expect(await run('stores', ...flood)).toMatchObject({ status: 'ok', runs: 1 })
-    expect((await run(...flood, 'append refuse', 'list')).answers.at(-1)).toBe('[]')
+    const { answers, runs } = await run(...flood, 'append refuse', 'list')
+    expect(answers.at(-1)).toBe('[]')
+    expect(runs).toBeGreaterThan(2)
     expect(await run('append', 'refuse')).toMatchObject({ answers: ['[a=x]', REFUSED], runs: 1 })
   })
 
