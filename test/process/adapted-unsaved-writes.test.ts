@@ -237,6 +237,18 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
     expect(await ask('POST /?pears')).toMatch(/^502 .*more than a minute later/)
   })
 
+  it('gets its hourly save beside a route that saves at once, which is still served', async () => {
+    const then = "if (url === '/file') fs.appendFileSync('file', 'x')"
+    const { ask, send, fileOf } = await open('setInterval(save, 3600e3)', then)
+    await ask('GET /', 'POST /file', 'POST /?apples')
+    await send([], { renews: 'timers' })
+    expect(fileOf('data')).toBe('/file/?apples')
+    expect(await ask('POST /file')).toMatch(/^200/)
+    expect(await ask('POST /?pears')).toMatch(/^502 .*more than a minute later/)
+    expect(await ask('POST /file')).toMatch(/^200/)
+    expect(fileOf('file')).toBe('xxx')
+  })
+
   it.each([2, 30])('keeps a save that was due %i s after a restart with timers had begun', async (seconds) => {
     const { ask, send, fileOf } = await open(`setInterval(save, 3600e3 + ${seconds}e3)`)
     await ask('GET /', 'POST /?apples')
@@ -254,11 +266,12 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
   })
 
   it.each([
-    ['has no word', ['POST /a']],
-    ['follows a write that was saved at once', ['POST /file', 'POST /?apples']]
-  ])('has no distant job taken for the save of a search that %s', async (_, messages) => {
-    const job = "setInterval(() => fs.writeFileSync('report', data), 6 * 3600e3)"
-    const { ask, send, dir } = await open(job, "if (url === '/file') fs.writeFileSync('file', '')")
+    ['has no word', 'data', ['POST /a']],
+    ['is not stored by it', "'a report'", ['POST /file', 'POST /?apples']],
+    ['repeats a word that is stored', "fs.readFileSync('file')", ['POST /file?apples', 'POST /?apples']]
+  ])('has no distant job taken for the save of a search that %s', async (_, report, messages) => {
+    const job = `setInterval(() => fs.writeFileSync('report', ${report}), 6 * 3600e3)`
+    const { ask, send, dir } = await open(job, "if (url.startsWith('/file')) fs.writeFileSync('file', url)")
     await ask('GET /', ...messages)
     await send([], { renews: 'timers' })
     expect(existsSync(join(dir, 'state/report'))).toBe(false)

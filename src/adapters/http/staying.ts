@@ -141,9 +141,9 @@ export class Staying {
     return !habits.has('at-once') && (habits.has('timer') || habits.has('stop'))
   }
 
-  /** Beside a server that saves at once or on SIGTERM, a distant timer is more likely a job, and has data to expire. */
+  /** Once `stop` is learnt, a write that waits for a distant timer is refused, so none is left to save. */
   get #runsDistantTimers(): boolean {
-    if (!running.runsDistantTimers || this.#learnt.has('at-once') || this.#learnt.has('stop')) return false
+    if (!running.runsDistantTimers || this.#learnt.has('stop')) return false
     return this.#holdsUnsaved && !this.#unsavedWords.isEmpty
   }
 
