@@ -81,10 +81,11 @@ const units = {
   sequence: { groupOrder: 1 },
   // The default of one second is too short for a busy machine.
   expect: { poll: { timeout: 30_000 } },
-  testTimeout: 60_000,
-  hookTimeout: 60_000
+  // These only end a hang. On a slow machine, beside three other files, a test takes eight times as long as alone.
+  testTimeout: 180_000,
+  hookTimeout: 180_000
 }
-const realNodes = { ...units, testTimeout: 240_000, hookTimeout: 90_000 }
+const realNodes = { ...units, testTimeout: 600_000 }
 const long = { ...realNodes, env: { HP_LONG: '1' } }
 
 const { HP_FAIL_ON_SKIP, HP_TIMES } = process.env

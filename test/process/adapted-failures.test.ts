@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { expect, it, onTestFinished } from 'vitest'
 import { makeTempDir } from '../helpers/cluster.ts'
+import { fetchPatiently } from '../helpers/fetch-patiently.ts'
 import { MAIN } from '../helpers/node-process.ts'
 import { writeTree } from '../helpers/trees.ts'
 
@@ -34,7 +35,7 @@ it('a request that hangs, crashes or differs under an adapter costs only itself,
   const nodes: { userUrl: string; dir: string }[] = JSON.parse(printed).nodes
   const urls = nodes.map(({ userUrl }) => userUrl.replace('ws', 'http'))
   const post = async (path: string, node = 0) =>
-    (await fetch(`${urls[node % urls.length]}${path}`, { method: 'POST' })).status
+    (await fetchPatiently(`${urls[node % urls.length]}${path}`, { method: 'POST' })).status
 
   const honest = ['/late']
   expect(await post('/late')).toBe(200)
@@ -49,7 +50,7 @@ it('a request that hangs, crashes or differs under an adapter costs only itself,
   for (const url of urls) {
     // A server that has stayed is not ended in order to undo a request that only hangs.
     const isCertain = (note: string) => note !== '/last' && note !== '/hang'
-    const notes = (await (await fetch(url)).text()).match(/\/\w+/g)?.filter(isCertain)
+    const notes = (await (await fetchPatiently(url)).text()).match(/\/\w+/g)?.filter(isCertain)
     expect(notes?.sort()).toEqual(honest.sort())
   }
 })

@@ -6,6 +6,7 @@ import { loadConfig } from '../../src/config/index.ts'
 import { callJson } from '../helpers/call-cli.ts'
 import { runCli } from '../helpers/cli.ts'
 import { makeTempDir } from '../helpers/cluster.ts'
+import { fetchPatiently } from '../helpers/fetch-patiently.ts'
 import { onFreePorts } from '../helpers/node-dir.ts'
 import { findSandboxKeys } from '../helpers/sandbox-lack.ts'
 import { writeTree } from '../helpers/trees.ts'
@@ -64,8 +65,8 @@ it.each(['examples/counter', BARE_PROGRAM])('%s has no library, and serves curl 
   await node.start()
   await node.waitFor('its start', ({ sync }) => sync === 'synced')
   const url = `${node.userUrl.replace('ws', 'http')}/v1`
-  expect(await (await fetch(`${url}/info`)).json()).toMatchObject({ signedOnly: true })
-  expect(await (await fetch(`${url}/request`, { method: 'POST', body: 'add 5' })).text()).toContain('5')
+  expect(await (await fetchPatiently(`${url}/info`)).json()).toMatchObject({ signedOnly: true })
+  expect(await (await fetchPatiently(`${url}/request`, { method: 'POST', body: 'add 5' })).text()).toContain('5')
   expect((await runCli(['client', node.userUrl, '--send', 'add 2'])).stdout).toContain('7')
 })
 
@@ -76,8 +77,9 @@ it('such a network serves curl and the client, also after a deploy', async () =>
   await node.start()
   await node.waitFor('its start', ({ sync }) => sync === 'synced')
   const url = `${node.userUrl.replace('ws', 'http')}/v1`
-  const post = async (body: string) => (await (await fetch(`${url}/request`, { method: 'POST', body })).text()).trim()
-  expect(await (await fetch(`${url}/info`)).json()).toMatchObject({ signedOnly: true })
+  const post = async (body: string) =>
+    (await (await fetchPatiently(`${url}/request`, { method: 'POST', body })).text()).trim()
+  expect(await (await fetchPatiently(`${url}/info`)).json()).toMatchObject({ signedOnly: true })
   expect(await post('one')).toBe('one')
   expect((await runCli(['client', node.userUrl, '--send', 'two'])).stdout.trim()).toBe('two')
   const next = writeTree(await projectOf({}), { 'bin/run': 'tr a-z A-Z\n' })

@@ -10,6 +10,7 @@ import { createKeyPair, Signer, toHex } from '../../src/base/crypto/index.ts'
 import { runCli } from '../helpers/cli.ts'
 import { makeTempDir } from '../helpers/cluster.ts'
 import { installed, SERVER, talk, talkToDevnet } from '../helpers/devnet-talk.ts'
+import { fetchPatiently } from '../helpers/fetch-patiently.ts'
 import { MAIN } from '../helpers/node-process.ts'
 import { readSample } from '../helpers/samples.ts'
 import { writeTree } from '../helpers/trees.ts'
@@ -50,7 +51,7 @@ describe('the stdio adapter', () => {
       const answerTo = (text: string) => `${btoa(text)}\n`
       for (const route of [url, url.replace(/request$/, 'read')])
         for (const text of [body, 'abc\n'])
-          expect(await (await fetch(route, { method: 'POST', body: text })).text()).toBe(answerTo(text))
+          expect(await (await fetchPatiently(route, { method: 'POST', body: text })).text()).toBe(answerTo(text))
       const client = async (flags: string[], piped?: string) => {
         const words = ['client', `ws://${new URL(url).host}`, '--timeout', '60', ...flags]
         const { stdout, stderr } = await runCli(words, undefined, piped)
@@ -84,7 +85,7 @@ describe('the http adapter', () => {
     const seenBy = async (response: Response) =>
       (await response.json()) as { notes: string; headers: Record<string, string> }
 
-    const posted = await fetch(`${one}/notes`, {
+    const posted = await fetchPatiently(`${one}/notes`, {
       method: 'POST',
       body: 'one',
       headers: { 'Hp-Time': '1', Hp_User: 'x' }
@@ -95,39 +96,44 @@ describe('the http adapter', () => {
     expect([headers['hp-time']?.length, headers.hp_user]).toEqual([10, undefined])
     const standIn = headers['x-forwarded-for']
     expect(standIn).toMatch(/^24[0-7]\.(?!0\.0\.0$)/)
-    expect((await seenBy(await fetch(`${one}/`))).headers['x-forwarded-for']).toBe(standIn)
+    expect((await seenBy(await fetchPatiently(`${one}/`))).headers['x-forwarded-for']).toBe(standIn)
 
     // A caller who leaves does not cost a restart of the server for reads.
     const leaving = new AbortController()
-    const left = fetch(`${one}/slow`, { signal: leaving.signal }).catch(() => {})
+    const left = fetchPatiently(`${one}/slow`, { signal: leaving.signal }).catch(() => {})
     const logs = join(nodes[0]?.dir ?? '', 'log/reads/1/contract.stderr.log')
     await waitUntil('the slow read', () => readFileSync(logs, 'utf8').includes('slow begins'))
     leaving.abort()
     await left
     await waitUntil('its end', () => readFileSync(logs, 'utf8').includes('slow ends'))
 
-    expect((await fetch(`${one}/crash`, { method: 'POST', body: 'lost' })).status).toBe(502)
-    expect((await seenBy(await fetch(`${one}/`))).notes).toBe('one')
+    expect((await fetchPatiently(`${one}/crash`, { method: 'POST', body: 'lost' })).status).toBe(502)
+    expect((await seenBy(await fetchPatiently(`${one}/`))).notes).toBe('one')
     const cookie = `a=${'b'.repeat(16_384)}`
-    const listed = await seenBy(await fetch(`${one}/`, { method: 'PROPFIND', headers: { cookie } }))
+    const listed = await seenBy(await fetchPatiently(`${one}/`, { method: 'PROPFIND', headers: { cookie } }))
     expect(listed).toMatchObject({ notes: 'one', headers: { cookie, 'hp-readonly': '1' } })
     // A read that writes goes through a ledger, once. The other node's next request shows that.
-    expect(await seenBy(await fetch(`${one}/`, { method: 'REPORT', body: '?' }))).toMatchObject({ notes: 'one?' })
-    const made = await seenBy(await fetch(`${other}/`, { method: 'MKCALENDAR' }))
+    expect(await seenBy(await fetchPatiently(`${one}/`, { method: 'REPORT', body: '?' }))).toMatchObject({
+      notes: 'one?'
+    })
+    const made = await seenBy(await fetchPatiently(`${other}/`, { method: 'MKCALENDAR' }))
     expect(made).toMatchObject({ notes: 'one?', headers: { 'hp-request': '1' } })
 
-    const { network, timeMs } = (await (await fetch(`${other}/v1/info`)).json()) as { network: string; timeMs: number }
+    const { network, timeMs } = (await (await fetchPatiently(`${other}/v1/info`)).json()) as {
+      network: string
+      timeMs: number
+    }
     const batch = { networkId: network, expiryMs: timeMs + 120_000, nonce: new Uint8Array(16), isRaw: false }
     const body = encodeRequestBatch({ ...batch, messages: [Buffer.from('PUT /notes two')] })
     const signer = new Signer(createKeyPair())
     const credentials = { 'HP-User': signer.publicKey, 'HP-Signature': toHex(signer.sign(body)) }
     for (const url of [other, one]) {
       const seen = await seenBy(
-        await fetch(`${url}/notes`, { method: 'PUT', body: Buffer.from(body), headers: credentials })
+        await fetchPatiently(`${url}/notes`, { method: 'PUT', body: Buffer.from(body), headers: credentials })
       )
       expect(seen).toMatchObject({ notes: 'one?two', headers: { 'hp-user': signer.publicKey } })
     }
-    const read = await seenBy(await fetch(`${other}/`))
+    const read = await seenBy(await fetchPatiently(`${other}/`))
     expect(read).toMatchObject({ notes: 'one?two', headers: { 'hp-readonly': '1' } })
 
     // Each attempt has another boundary, and each node another Host.
@@ -135,13 +141,13 @@ describe('the http adapter', () => {
     const order = (url: string | undefined, item: string, more = {}) => {
       const form = new FormData()
       form.set('item', item)
-      return fetch(`${url}/notes`, { method: 'POST', body: form, headers: { ...key, ...more } })
+      return fetchPatiently(`${url}/notes`, { method: 'POST', body: form, headers: { ...key, ...more } })
     }
     const attempts = [...(await Promise.all([order(one, 'chair'), order(other, 'chair')])), await order(one, 'chair')]
     for (const attempt of attempts) expect((await seenBy(attempt)).notes.match(/chair/g)).toHaveLength(1)
     for (const changed of [await order(one, 'table'), await order(other, 'chair', { Authorization: 'Bearer other' })])
       expect([changed.status, await changed.json()]).toMatchObject([422, { error: 'key_reused' }])
-    expect((await seenBy(await fetch(`${one}/`))).notes.match(/chair|table/g)).toEqual(['chair'])
+    expect((await seenBy(await fetchPatiently(`${one}/`))).notes.match(/chair|table/g)).toEqual(['chair'])
 
     const uuid = { 'Idempotency-Key': randomUUID() }
     for (const url of [one, other])

@@ -9,6 +9,7 @@ import { callCli } from '../helpers/call-cli.ts'
 import { onCleanup } from '../helpers/cleanup.ts'
 import { runCli } from '../helpers/cli.ts'
 import { makeTempDir } from '../helpers/cluster.ts'
+import { fetchPatiently } from '../helpers/fetch-patiently.ts'
 import { skipFor } from '../helpers/needs.ts'
 import { buildPreviousAhead, buildRelease, hasCommit, PREVIOUS_RELEASE } from '../helpers/old-release.ts'
 import { type RunningNetwork, startDevnet } from '../helpers/release.ts'
@@ -70,14 +71,14 @@ it(
     const post = async ({ userUrls }: RunningNetwork, ...paths: string[]): Promise<Set<number>> => {
       const adapters = new Set<number>()
       for (let [path] = paths; path !== undefined; [path] = paths) {
-        const response = await fetch(addressOf(userUrls[0], path), { method: 'POST' })
+        const response = await fetchPatiently(addressOf(userUrls[0], path), { method: 'POST' })
         const text = await response.text()
         if (!response.ok && text.includes('"void"')) continue
         expect([response.status, text]).toEqual([200, expect.stringMatching(/^\d/)])
         adapters.add(Number.parseInt(text, 10))
         notes += text
         if (paths.shift() === '/later') continue
-        await expect.poll(async () => (await fetch(addressOf(userUrls[1], '/'))).text(), POLL).toBe(notes)
+        await expect.poll(async () => (await fetchPatiently(addressOf(userUrls[1], '/'))).text(), POLL).toBe(notes)
       }
       return adapters
     }

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest'
 import { prepareAdapted } from '../helpers/adapted.ts'
 import { Cluster } from '../helpers/cluster.ts'
+import { fetchPatiently } from '../helpers/fetch-patiently.ts'
 import { NEEDS_PYTHON, skipFor } from '../helpers/needs.ts'
 import { findTracingLack } from '../helpers/tracing-lack.ts'
 
@@ -25,12 +26,10 @@ it("a GET's answer is true, whoever races it, whatever it writes to and however 
   const config = { binsettings: ['adapter=http', 'resident=true'], exectimeout: 300_000, concurrentreads: 1 }
   const cluster = await Cluster.start({ contract: project, nodes: 1, config })
   const call = (code: string, method = 'GET') =>
-    fetch(`${cluster.node(0).userUrl.replace('ws', 'http')}/${encodeURIComponent(code)}`, { method })
-  const ask = async (code: string, method = 'GET'): Promise<string> => {
+    fetchPatiently(`${cluster.node(0).userUrl.replace('ws', 'http')}/${encodeURIComponent(code)}`, { method })
+  const ask = async (code: string, method = 'GET') => {
     const response = await call(code, method)
     const text = await response.text()
-    // A slow machine may need longer than a read waits to copy the large database.
-    if (text.includes('"read_unavailable"')) return await ask(code, method)
     expect(response.status, text).toBe(200)
     return text
   }

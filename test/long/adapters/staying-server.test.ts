@@ -6,6 +6,7 @@ import { expect, it } from 'vitest'
 import { prepareAdapted } from '../../helpers/adapted.ts'
 import { runCli } from '../../helpers/cli.ts'
 import { Cluster, makeTempDir } from '../../helpers/cluster.ts'
+import { fetchPatiently } from '../../helpers/fetch-patiently.ts'
 import { skipFor } from '../../helpers/needs.ts'
 import { findTracingLack } from '../../helpers/tracing-lack.ts'
 
@@ -57,11 +58,9 @@ async function open(nodes: number) {
   async function call(line: string, index = 0): Promise<string> {
     const [method, path = ''] = line.split(' ')
     const url = new URL(path, cluster.node(index).userUrl.replace('ws', 'http'))
-    const response = await fetch(url, { method, headers: cookie ? { cookie } : {} } as RequestInit)
+    const response = await fetchPatiently(url, { method, headers: cookie ? { cookie } : {} } as RequestInit)
     cookie = response.headers.get('set-cookie') ?? cookie
     const text = await response.text()
-    // On a slow machine, a hundred pages at once are more than the network takes.
-    if (text.includes('"error":"busy"')) return await call(line, index)
     return `${response.status} ${text.length > 1000 ? text.length : text}`.trim()
   }
   return { cluster, call, notes: () => readFileSync(join(cluster.node(0).dir, 'state/notes'), 'utf8') }
@@ -146,7 +145,7 @@ it('a lone node restarts its server only once, and the page after a write needs 
     expect(await call('GET /count')).toBe(`200 ${count}`)
     await cluster.waitUntilSettled()
   }
-  const anonymous = await fetch(new URL('/where', cluster.node(0).userUrl.replace('ws', 'http')))
+  const anonymous = await fetchPatiently(new URL('/where', cluster.node(0).userUrl.replace('ws', 'http')))
   expect(await anonymous.text()).toBe('ledger')
 })
 
