@@ -249,9 +249,12 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
     expect(fileOf('file')).toBe('xxx')
   })
 
-  it.each([2, 30])('keeps a save that was due %i s after a restart with timers had begun', async (seconds) => {
-    const { ask, send, fileOf } = await open(`setInterval(save, 3600e3 + ${seconds}e3)`)
+  it.each([5, 30])('keeps a save that is due in the drain of a restart with timers, after an hour and %i s', async (seconds) => {
+    const { ask, send, fileOf, dir } = await open(`setInterval(save, 3600e3 + ${seconds}e3)`)
     await ask('GET /', 'POST /?apples')
+    // The stop has the time of the ledger before it.
+    await send([], { minutes: 60 })
+    expect(existsSync(join(dir, 'state/data'))).toBe(false)
     await send([], { minutes: 60, renews: 'timers' })
     expect(fileOf('data')).toBe('/?apples')
   })
@@ -268,6 +271,7 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
   it.each([
     ['has no word', 'data', ['POST /a']],
     ['is not stored by it', "'a report'", ['POST /file', 'POST /?apples']],
+    ['shares only a flag with it', "'failed: false'", ['POST /file', 'POST /?exact=false']],
     ['repeats a word that is stored', "fs.readFileSync('file')", ['POST /file?apples', 'POST /?apples']]
   ])('has no distant job taken for the save of a search that %s', async (_, report, messages) => {
     const job = `setInterval(() => fs.writeFileSync('report', ${report}), 6 * 3600e3)`

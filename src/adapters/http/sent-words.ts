@@ -10,8 +10,8 @@ import { readStart } from '../file-blocks.ts'
 import { type DataFile, listData, READ_BYTES_MAX } from './data-files.ts'
 import type { HttpRequest } from './message.ts'
 
-/** A whole word that is not the name of a field. Bytes beyond ASCII count as letters. */
-const WORD = /(?<![\w\x80-\xff]| name=")[\w\x80-\xff]{5,}(?![\w\x80-\xff]|"?\s?[:=])/g
+/** A whole word that is neither the name of a field nor JSON's `false`. Bytes beyond ASCII count as letters. */
+const WORD = /(?<![\w\x80-\xff]| name=")(?!false\b)[\w\x80-\xff]{5,}(?![\w\x80-\xff]|"?\s?[:=])/g
 const BODY_BYTES_MAX = 64 * 1024
 const WORD_LENGTH_MAX = 24
 const WORDS_MAX = { ofRequest: 16, inAll: 128 }
