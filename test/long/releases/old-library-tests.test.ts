@@ -20,6 +20,9 @@ const CHANGED = [
   'the library for go.*runs each migration once',
   // The state has a further file for the migrations.
   "lets no statement cost another request's change",
+  // A replaced value asks for a purge too, so the first purge begins earlier and delays the next.
+  'keeps no version of a deleted value in any file',
+  'purges a large store in steps',
   'the record of the party line.*is left out if it does not fit'
 ]
 
