@@ -7,7 +7,8 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { orElse } from '../../src/base/util/thrown.ts'
 
 const TICKS_PER_SECOND = 100
-const SAMPLE_MS = 1000
+/** Each step scans all processes. At one scan a second, that took 3 % of the machine. */
+const SAMPLE_MS = 3000
 
 /** The fields are ppid, and utime, stime, cutime and cstime, of proc_pid_stat(5). */
 function readProcess(pid: number) {
