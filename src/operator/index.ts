@@ -54,6 +54,7 @@ export async function serveOperator(
   lifecycle.directory.watch((problem) => lifecycle.fail(problem))
   const watches = [new StandstillWatch(node), new TimeWatch(node), new SandboxWatch(node.engine.status)]
   const rehearsals = new ServerRehearsals(node)
+  node.engine.attachRehearsals(rehearsals)
   const timer = setInterval(() => {
     for (const watch of watches) watch.poll()
     node.lateness.poll(node)

@@ -9,6 +9,8 @@
  *   expire data, so the real server runs them only if they have saved there.
  * - Data comes before logins. If an unsaved write is at stake and the copy gives no verdict, the real server is restarted
  *   instead. That shortens the next replay. If that gives none either, no copy works here, and no further restart follows.
+ * - A stop, a backup and a deploy wait for the verdict, because their restart runs no distant timers. The other nodes do not
+ *   hear it, and wait only while the write is recent.
  * - A write's key is settled only once a stop has had nothing to save, or the real server was restarted in its place.
  */
 import { isUnsavedKey, type RestartKind } from '../base/model/server-memory.ts'
@@ -44,29 +46,46 @@ export class ServerRehearsals {
   #progress: Progress | null = null
   #nextMs = 0
   #triedSeq = 0
+  /** When this node first saw the latest untried write. */
+  #seen = { seq: 0, atMs: 0 }
 
   constructor(node: Node, run = runOwnCommand) {
     this.node = node
     this.run = run
   }
 
-  /** Never rejects. */
-  async poll(): Promise<void> {
-    const { chain, engine, ledgers, log } = this.node
+  isPending(recentMs: number): boolean {
+    const isUnderWay = this.#nextMs === Number.POSITIVE_INFINITY
+    const hasUnsaved = this.#findUnsettled()?.keys.some(isUnsavedKey) === true
+    return hasUnsaved && (isUnderWay || performance.now() < this.#seen.atMs + recentMs)
+  }
+
+  #findUnsettled(): (Untried & { progress: Progress }) | null {
+    const { chain, engine } = this.node
     const untried = engine.status.contract.untriedWrites
-    if (untried === null || untried.seq === this.#triedSeq || performance.now() < this.#nextMs) return
+    if (untried === null) return null
+    if (untried.seq !== this.#seen.seq) this.#seen = { seq: untried.seq, atMs: performance.now() }
     const { program } = chain.agreed
     if (this.#progress === null || this.#progress.program !== program)
       this.#progress = { program, settled: new Set(), count: 0, hasRestartedInstead: false }
     const progress = this.#progress
     const keys = untried.keys.filter((key) => !progress.settled.has(key))
-    if (keys.length === 0 || !this.#isFirstValidator()) return
+    return keys.length === 0 ? null : { ...untried, keys, progress }
+  }
+
+  /** Never rejects. */
+  async poll(): Promise<void> {
+    const { engine, ledgers, log } = this.node
+    const untried = this.#findUnsettled()
+    if (untried === null || untried.seq === this.#triedSeq || performance.now() < this.#nextMs) return
+    if (!this.#isFirstValidator()) return
+    const { progress } = untried
     // A ledger can be replayed once the next one has its result.
     if (untried.seq >= ledgers.tip().seq) return engine.requestLedger()
     this.#triedSeq = untried.seq
     const beganMs = performance.now()
     this.#nextMs = Number.POSITIVE_INFINITY
-    await this.#rehearse({ ...untried, keys }, progress).catch((error: Error) =>
+    await this.#rehearse(untried, progress).catch((error: Error) =>
       log.warn(`a rehearsal has failed: ${error.message}`)
     )
     const pauseMs = ++progress.count < WITHOUT_PAUSE ? 0 : PAUSE_FACTOR * (performance.now() - beganMs)

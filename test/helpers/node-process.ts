@@ -19,7 +19,7 @@ import { waitUntil } from './wait.ts'
 /** The program under test: what `npm run build` made, or what HP_P2P_MAIN names. */
 export const MAIN = process.env.HP_P2P_MAIN ?? fileURLToPath(new URL('../../dist/cli/bin.cjs', import.meta.url))
 
-const STOP_TIMEOUT_MS = 20_000
+const STOP_TIMEOUT_MS = 60_000
 const alive = new Set<ChildProcess>()
 
 // No node may outlive this process. If this handler does not run, the closed channel ends each child.

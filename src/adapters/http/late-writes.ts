@@ -32,7 +32,7 @@ const POLL_MS = 50
 const REFUSED_MAX = 4000
 
 const TOO_LATE =
-  'the request has written nothing, and a timer of the server writes more than a minute later. If that is its save, let the server save on SIGTERM too. If the request only reads, list its path in "reads". If no save waits for a timer, set "linger": 0 in "adapteroptions" of contract.json'
+  'the request has written nothing, and a timer of the server writes more than a minute later. If that is its save, let the server save before it responds, or on SIGTERM too. If the request only reads, list its path in "reads". Only if no save waits for a timer, set "linger": 0 in "adapteroptions" of contract.json'
 const ENDED =
   'the request has written nothing, and a timer has ended the server before it could save: `hp-p2p logs` has its last lines. If nothing was to be saved, set "linger": 0 in "adapteroptions" of contract.json'
 export const STAYS_BUSY =

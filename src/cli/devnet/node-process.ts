@@ -17,8 +17,8 @@ const NODE_FLAGS = ['--single-threaded-gc']
 const TAIL_LINES = 12
 const TAIL_BYTES = 16 * 1024
 const POLL_MS = 50
-/** A node has this long to shut down cleanly before it is killed. */
-const STOP_TIMEOUT_MS = 15_000
+/** A node has this long to shut down cleanly before it is killed. It may wait most of that for an adapted server to save. */
+const STOP_TIMEOUT_MS = 60_000
 
 const lastLines = (lines: string[]): string[] => lines.filter((line) => line !== '').slice(-TAIL_LINES)
 

@@ -73,6 +73,8 @@ export interface Engine {
   requestLedger(): void
   /** Has all nodes stop the adapted server in a ledger, so that it saves, and waits some seconds for that. It loses its memory. */
   saveServer(kind?: RestartKind): Promise<void>
+  /** Makes `saveServer` without a kind, and a clean stop, wait for these rehearsals. */
+  attachRehearsals(rehearsals: Rehearsals): void
 
   // Read the state. Reads need no ledger, and no ledger waits for them.
 
@@ -200,6 +202,11 @@ export interface NodeContext extends Stores {
 /** Returns the context with a log that names this part. */
 export function forPart<Context extends { log: Logger }>(context: Context, part: string): Context {
   return { ...context, log: context.log.child({ part }) }
+}
+
+export interface Rehearsals {
+  /** True if a write that has saved nothing awaits this node's verdict, or is so recent that another node's may come. */
+  isPending(recentMs: number): boolean
 }
 
 export interface AgreedChain {

@@ -1,6 +1,6 @@
 /** Implements the engine's interface. Look a verb or a field of the status up here, to find the part that is behind it. */
 
-import { type Engine, forPart } from '../api/engine.ts'
+import { type Engine, forPart, type Rehearsals } from '../api/engine.ts'
 import type { EngineFacts, EngineQueries } from '../api/status.ts'
 import { holdingsOf } from '../peers/holdings.ts'
 import type { Parts } from './assemble.ts'
@@ -13,6 +13,7 @@ import { isHeldByLostVotes } from './recovery/forget-votes.ts'
 export function createEngine(parts: Parts): Engine {
   const { users, source, driver, executor, leases } = parts
   const settlements = forPart(parts, 'requests')
+  let rehearsals: Rehearsals | undefined
   return {
     submitBatch: (batch) => users.batches.offer(batch),
     onBatch: (name, listener) => users.batches.events.on(name, listener),
@@ -23,7 +24,10 @@ export function createEngine(parts: Parts): Engine {
     },
     submitHotPocketInput: ({ sender, container, signature, limits }, onStatus) =>
       users.signed.submit(sender, container, signature, limits, onStatus),
-    saveServer: (kind) => saveServer(parts, kind),
+    saveServer: (kind) => saveServer({ ...parts, rehearsals }, kind),
+    attachRehearsals(attached) {
+      rehearsals = attached
+    },
     requestLedger: () => driver.inputsWaiting(),
 
     leaseState: (needed, signal, isLong) => leases.lease(needed, signal, isLong),
@@ -51,7 +55,7 @@ export function createEngine(parts: Parts): Engine {
     },
     openIntake: () => users.connect(source),
     usersChanged: () => source.usersChanged(),
-    drain: (work) => drainInputs({ ...forPart(parts, 'users'), ...work }),
+    drain: (work) => drainInputs({ ...forPart(parts, 'users'), ...work, rehearsals }),
     closeIntake: () => users.stop()
   }
 }

@@ -4,7 +4,8 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { isScratchPath } from '../../../src/config/index.ts'
 import { prepareAdapted } from '../../helpers/adapted.ts'
-import { Cluster } from '../../helpers/cluster.ts'
+import { runCli } from '../../helpers/cli.ts'
+import { Cluster, makeTempDir } from '../../helpers/cluster.ts'
 import { skipFor } from '../../helpers/needs.ts'
 import { findTracingLack } from '../../helpers/tracing-lack.ts'
 
@@ -119,6 +120,23 @@ it('loses no write that only an hourly timer saves, and refuses further ones', L
   await call('GET /login')
   expect(await call('POST /notes?pears')).not.toMatch(/^200/)
   expect(readAll('state/notes')).toEqual(['apples', 'apples'])
+})
+
+it.each([
+  ['all nodes stop', (cluster: Cluster) => cluster.stopAll()],
+  [
+    'a node makes a backup',
+    async (cluster: Cluster) => {
+      const words = ['backup', cluster.node(1).dir, join(await makeTempDir(), 'backup'), '--no-keys']
+      expect(await runCli(words)).toMatchObject({ code: 0 })
+    }
+  ]
+])('loses no write that only an hourly timer saves if %s right after it', LONG, async (_, act) => {
+  const { cluster, call, readAll } = await open(2, { setup: ONLY_HOURLY })
+  const answers = [await call('GET /login'), await call('POST /touch'), await call('POST /notes?apples')]
+  expect(answers).toEqual(['200', '200', '200 apples'])
+  await act(cluster)
+  await expect.poll(() => readAll('state/notes')).toEqual(['apples', 'apples'])
 })
 
 it('runs no hourly job early, and keeps the logins, if a draft is not what that job saves', LONG, async () => {

@@ -37,7 +37,7 @@ function open(
     await rehearsals.poll()
     return calls.splice(0)
   }
-  return { write, node, status }
+  return { write, node, status, rehearsals }
 }
 
 const REPLAY = '--from 3'
@@ -96,4 +96,20 @@ it('leaves the work to an earlier validator for as long as that is connected', a
   expect(await write('one')).toEqual([])
   status.connectedValidators = ['c']
   expect(await write('one')).toEqual([REPLAY])
+})
+
+it('holds a restart back until the verdict on an unsaved write', async () => {
+  const { write, status, rehearsals } = open([false])
+  status.contract.untriedWrites = { start: 'hash', seq: 3, keys: ['saved-one'] }
+  expect(rehearsals.isPending(Infinity)).toBe(false)
+  const written = write('one')
+  expect(rehearsals.isPending(0)).toBe(true)
+  await written
+  expect(rehearsals.isPending(Infinity)).toBe(false)
+})
+
+it('holds it back for the verdict of another validator only while the write is recent', async () => {
+  const { write, rehearsals } = open([], { connected: ['a'] })
+  await write('one')
+  expect([rehearsals.isPending(Infinity), rehearsals.isPending(0)]).toEqual([true, false])
 })

@@ -4,6 +4,7 @@ import type { RestartKind } from '../../../base/model/server-memory.ts'
 import { formatCount } from '../../../base/util/format.ts'
 import type { ContractRunner } from '../../../contract/index.ts'
 import type { UnfinishedWork } from '../../api/data.ts'
+import type { Rehearsals } from '../../api/engine.ts'
 import type { ConsensusDriver } from '../driver/consensus-driver.ts'
 import type { PeerChoice } from '../fetch/peer-choice.ts'
 import type { UserInputs } from './user-inputs.ts'
@@ -14,6 +15,8 @@ export const DRAIN_MS = 7000
 export const REPLIES_MS = 4000
 /** An adapted server gets this long to save. A process that is killed meanwhile loses no more than without it. */
 export const SAVE_MS = 20_000
+/** Before that, a rehearsal gets this long to find out how the server saves. All three waits fit into a container's minute. */
+export const REHEARSAL_MS = 30_000
 const POLL_MS = 20
 
 export interface DrainParts extends UnfinishedWork {
@@ -22,6 +25,7 @@ export interface DrainParts extends UnfinishedWork {
   driver: Pick<ConsensusDriver, 'quorum' | 'isValidator'>
   runner?: Pick<ContractRunner, 'serverMemory'>
   executor?: { saveServer(mayWait: () => boolean, kind: RestartKind): Promise<void> }
+  rehearsals?: Rehearsals | undefined
   signal: AbortSignal
   log: Logger
 }
@@ -41,14 +45,24 @@ export async function drainInputs(parts: DrainParts): Promise<void> {
   if (hasServer && parts.driver.isValidator) await saveServer(parts)
 }
 
-type SaveParts = Pick<DrainParts, 'executor' | 'peers' | 'driver'>
+type SaveParts = Pick<DrainParts, 'executor' | 'peers' | 'driver' | 'rehearsals' | 'signal' | 'log'>
 
 const hasQuorum = ({ peers, driver }: SaveParts): boolean =>
   peers.validators().length + Number(driver.isValidator) >= driver.quorum
 
-export async function saveServer(parts: SaveParts, kind: RestartKind = 'common'): Promise<void> {
-  const endMs = performance.now() + SAVE_MS
-  await parts.executor?.saveServer(() => hasQuorum(parts) && performance.now() < endMs, kind)
+/** @param kind what a rehearsal has found. Without it, this waits for one, since a common restart may lose what it would save */
+export async function saveServer(parts: SaveParts, kind?: RestartKind): Promise<void> {
+  const waitFor = (ms: number) => {
+    const endMs = performance.now() + ms
+    return () => hasQuorum(parts) && !parts.signal.aborted && performance.now() < endMs
+  }
+  const isRehearsing = () => kind === undefined && parts.rehearsals?.isPending(REHEARSAL_MS)
+  if (isRehearsing()) {
+    parts.log.info(`waiting at most ${REHEARSAL_MS / 1000} s for a copy of the adapted server to show how it saves`)
+    const mayWait = waitFor(REHEARSAL_MS)
+    while (isRehearsing() && mayWait()) await delay(POLL_MS)
+  }
+  await parts.executor?.saveServer(waitFor(SAVE_MS), kind ?? 'common')
 }
 
 async function answerLastInputs(parts: DrainParts, startMs: number): Promise<void> {
