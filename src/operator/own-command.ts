@@ -21,6 +21,9 @@ export async function runOwnCommand(words: string[], signal: AbortSignal, limitM
   const options = { signal, timeout: limitMs, env: { ...process.env, NODE_OPTIONS: '' }, detached: true }
   try {
     const child = spawn(process.execPath, [PROGRAM, ...words], options)
+    const end = () => child.kill()
+    process.once('exit', end)
+    child.once('close', () => process.off('exit', end))
     const [[code, endedBy], stdout, stderr] = await Promise.all([
       once(child, 'exit'),
       text(child.stdout),

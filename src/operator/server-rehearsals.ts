@@ -54,10 +54,14 @@ export class ServerRehearsals {
     this.run = run
   }
 
-  isPending(recentMs: number): boolean {
-    const isUnderWay = this.#nextMs === Number.POSITIVE_INFINITY
-    const hasUnsaved = this.#findUnsettled()?.keys.some(isUnsavedKey) === true
-    return hasUnsaved && (isUnderWay || performance.now() < this.#seen.atMs + recentMs)
+  expectsVerdict(recentMs: number): boolean {
+    const untried = this.#findUnsettled()
+    if (!untried?.keys.some(isUnsavedKey)) return false
+    if (this.#nextMs === Number.POSITIVE_INFINITY) return true
+    // The pause limits what users can cause, and here the operator waits.
+    this.#nextMs = 0
+    if (this.#isFirstValidator()) return untried.seq !== this.#triedSeq
+    return performance.now() < this.#seen.atMs + recentMs
   }
 
   #findUnsettled(): (Untried & { progress: Progress }) | null {

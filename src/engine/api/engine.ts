@@ -206,7 +206,7 @@ export function forPart<Context extends { log: Logger }>(context: Context, part:
 
 export interface Rehearsals {
   /** True if a write that has saved nothing awaits this node's verdict, or is so recent that another node's may come. */
-  isPending(recentMs: number): boolean
+  expectsVerdict(recentMs: number): boolean
 }
 
 export interface AgreedChain {

@@ -1,5 +1,5 @@
 import { pino } from 'pino'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { ServerRehearsals } from '../../../src/operator/server-rehearsals.ts'
 
 /** @param verdicts those of plain stops */
@@ -101,15 +101,36 @@ it('leaves the work to an earlier validator for as long as that is connected', a
 it('holds a restart back until the verdict on an unsaved write', async () => {
   const { write, status, rehearsals } = open([false])
   status.contract.untriedWrites = { start: 'hash', seq: 3, keys: ['saved-one'] }
-  expect(rehearsals.isPending(Infinity)).toBe(false)
+  expect(rehearsals.expectsVerdict(Infinity)).toBe(false)
   const written = write('one')
-  expect(rehearsals.isPending(0)).toBe(true)
+  expect(rehearsals.expectsVerdict(0)).toBe(true)
   await written
-  expect(rehearsals.isPending(Infinity)).toBe(false)
+  expect(rehearsals.expectsVerdict(Infinity)).toBe(false)
 })
 
 it('holds it back for the verdict of another validator only while the write is recent', async () => {
   const { write, rehearsals } = open([], { connected: ['a'] })
   await write('one')
-  expect([rehearsals.isPending(Infinity), rehearsals.isPending(0)]).toEqual([true, false])
+  expect([rehearsals.expectsVerdict(Infinity), rehearsals.expectsVerdict(0)]).toEqual([true, false])
+})
+
+it('does not hold it back for a copy that has given no verdict', async () => {
+  const { write, rehearsals } = open([])
+  expect([await write('one'), await write('two')]).toEqual([[REPLAY, 'restart'], [REPLAY]])
+  expect(rehearsals.expectsVerdict(Infinity)).toBe(false)
+})
+
+it('ends the pause between rehearsals for a restart that waits', async () => {
+  let nowMs = 0
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
+  onTestFinished(() => clock.mockRestore())
+  const { write, rehearsals } = open(Array(9).fill(false))
+  for (let count = 0; count < 8; count++) {
+    const written = write(`${count}`)
+    nowMs += 10_000
+    await written
+  }
+  expect(await write('last')).toEqual([])
+  expect(rehearsals.expectsVerdict(0)).toBe(true)
+  expect(await write('last')).toEqual([REPLAY])
 })

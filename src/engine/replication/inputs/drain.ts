@@ -15,7 +15,7 @@ export const DRAIN_MS = 7000
 export const REPLIES_MS = 4000
 /** An adapted server gets this long to save. A process that is killed meanwhile loses no more than without it. */
 export const SAVE_MS = 20_000
-/** Before that, a rehearsal gets this long to find out how the server saves. All three waits fit into a container's minute. */
+/** Before that, a rehearsal gets this long to find out how the server saves. All three waits fit into a minute. */
 export const REHEARSAL_MS = 30_000
 const POLL_MS = 20
 
@@ -56,7 +56,8 @@ export async function saveServer(parts: SaveParts, kind?: RestartKind): Promise<
     const endMs = performance.now() + ms
     return () => hasQuorum(parts) && !parts.signal.aborted && performance.now() < endMs
   }
-  const isRehearsing = () => kind === undefined && parts.rehearsals?.isPending(REHEARSAL_MS)
+  // If all nodes stop, the others must not give up before the one that rehearses.
+  const isRehearsing = () => kind === undefined && parts.rehearsals?.expectsVerdict(2 * REHEARSAL_MS)
   if (isRehearsing()) {
     parts.log.info(`waiting at most ${REHEARSAL_MS / 1000} s for a copy of the adapted server to show how it saves`)
     const mayWait = waitFor(REHEARSAL_MS)
