@@ -99,16 +99,16 @@ describe('an audit', { timeout: 400_000, ...skipFor(await findSandboxLack()) }, 
     await network.waitUntilSettled()
     const backup = join(network.dir, 'middle.hpb')
     const { seq } = await callJson<{ seq: number }>(['backup', node.dir, backup, '--no-keys'])
-    expect(await post()).toBe('4')
+    // A backup restarts the server, so that it saves.
+    expect([await post(), await post()]).toEqual(['1', '2'])
     await network.waitUntilSettled()
     await node.stop()
     await node.start()
     await network.waitUntilReady()
     expect([await post(), await post()]).toEqual(['1', '2'])
     const id = await idOf(node)
-    await expectPass(id, 6, await exportAll(network, node, 'all.hpl'))
+    await expectPass(id, 7, await exportAll(network, node, 'all.hpl'))
 
-    // The backup lacks the server's memory, so the replay has to begin before it.
-    await expectPass(id, 3, backup, await exportAll(network, node, 'late.hpl', '--from', `${seq}`))
+    await expectPass(id, 4, backup, await exportAll(network, node, 'late.hpl', '--from', `${seq}`))
   })
 })
