@@ -133,7 +133,8 @@ describe('Kubernetes', { ...NEEDS_LAB, timeout: 1_200_000 }, () => {
     expect(await nodes.exec(2, 'hp-p2p', 'deploy', '/project', '--wait', '300')).toContain('in force')
     // `kubectl exec` can lose the exit code of a command that is silent for long.
     const growing = lab.run(...CLI, 'client', `ws://${service}`, '--timeout', '120', '--request', 'grow')
-    await expect(growing).rejects.toThrow('failed')
+    // The allocation that fails is either the request's own, which throws, or one of the runtime's, which ends it.
+    await expect(growing).rejects.toThrow(/failed on this request|crashed the program/)
     expect((await nodes.logs(2)) + (await nodes.exec(2, 'hp-p2p', 'logs'))).toMatch(
       /memory limit|ERR_MEMORY_ALLOCATION_FAILED/
     )
