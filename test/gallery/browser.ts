@@ -7,6 +7,8 @@ const READ_TRIES = 4
 const PATIENT_TRIES = 60
 /** The node's answer to a write that takes long. It names the key with which a repetition cannot run twice. */
 const CANCELLED = /^\{"error":"cancelled".*Idempotency-Key: ([\w-]+)/
+/** The answer for the page at which a node finds out that its server, having been killed, lacks the others' memory. */
+const OUTVOTED = '{"error":"answers_missing"'
 const READS = ['GET', 'PROPFIND']
 
 export interface Sent {
@@ -97,8 +99,8 @@ export class Browser {
     const response = await this.#fetch(method, path, sent)
     const bytes = Buffer.from(await response.arrayBuffer())
     const key = isPatient && response.status === 504 ? CANCELLED.exec(bytes.toString())?.[1] : undefined
-    const isStarting = READS.includes(method) && response.status === 503
-    if ((key === undefined && !isStarting) || tries === (isPatient ? PATIENT_TRIES : READ_TRIES))
+    const isReloaded = READS.includes(method) && (response.status === 503 || bytes.includes(OUTVOTED))
+    if ((key === undefined && !isReloaded) || tries === (isPatient ? PATIENT_TRIES : READ_TRIES))
       return { response, bytes }
     await delay(1000)
     const headers = { ...sent.headers, ...(key !== undefined && { 'idempotency-key': key }) }
