@@ -163,7 +163,10 @@ describe('the client of the packed package', { timeout: 600_000 }, () => {
     ])
     // The sources have more types, and the bundle has the libraries. They look for these functions before they call them.
     const files = [join(PACKAGE_DIR, 'src/client/index.ts'), forBrowsers]
-    expect(findNewerApis(files, data)).toEqual([
+    // The sources also hold the node's code, which the bundle leaves out.
+    const code = await readFile(forBrowsers, 'utf8')
+    const isBundled = (name: string) => code.includes(name.replace(/^\w+(?=\.)/, ''))
+    expect(findNewerApis(files, data).filter(isBundled)).toEqual([
       'AuthenticatorAttestationResponse.getTransports',
       'PublicKeyCredential.signalUnknownCredential',
       'Uint8Array.fromHex',
