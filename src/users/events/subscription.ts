@@ -22,7 +22,7 @@ import { ALL_TOPICS, type Choice, choose, type PublicTopics } from './choice.ts'
 import { CHUNK_BYTES, type Chunks, encodeStatus } from './chunks.ts'
 import type { EventLog, Reader } from './event-log.ts'
 import type { GapCode, Head, ReadState, Refusal, Status, Subscriber } from './types.ts'
-import { describeUnlisted } from './withheld.ts'
+import { describeUnlisted, PROBE_TOPIC } from './withheld.ts'
 
 /** One step skips at most `passed` ledgers by their Bloom filters, and reads the events of at most `opened`. */
 const STEP = { passed: 4096, opened: 32 }
@@ -151,6 +151,7 @@ export class ServedSubscription {
   /** Refuses a subscriber to whom the program can send nothing on one of its topics. */
   #findRefusal(published: PublicTopics, choice: Choice): Refusal | null {
     const { user, hearsOfWithheld } = this.subscriber
+    if (choice.patterns.every((pattern) => pattern === PROBE_TOPIC)) return null
     // A live list names topics that its contract need not use, and checks its rows itself.
     if (hearsOfWithheld && (user !== undefined || choice.listed.length > 0)) return null
     const reason = describeUnlisted(choice.patterns, published, user !== undefined)

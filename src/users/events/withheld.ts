@@ -13,6 +13,9 @@ import type { Subscriber } from './types.ts'
 /** Topics often hold an id, so there is no end to them. */
 const TOPICS_LOGGED = 8
 
+/** A client expects no events here. It only learns from the first message whether the node is current. */
+export const PROBE_TOPIC = 'hp-p2p/probe'
+
 export const describeWithheld = (topic: string): string =>
   `only integrations get the events on ${topic}, because the network is closed. To reach some users, use emitTo, and add the topic to "privateevents" in contract.json. To let anybody read them, add it to "publicevents"`
 

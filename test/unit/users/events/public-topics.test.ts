@@ -69,6 +69,14 @@ describe('in a closed network', () => {
     expect(listeners[0]?.heard).toEqual([])
   })
 
+  it("a client's probe of its own node is answered, although no list names that topic", async () => {
+    const { subscribe } = startClosed({ ...listOf('prices/*'), addressed: ['orders/*'] })
+    const probes = [subscribe(['hp-p2p/probe']), subscribe(['hp-p2p/probe'], undefined, { user: ADA })]
+    await pass()
+    expect(probes.map(({ refusal }) => refusal ?? null)).toEqual([null, null])
+    expect(probes.map(({ heard }) => heard.length)).toEqual([1, 1])
+  })
+
   it('a subscription is refused if one of its topics can have no events, a user after its stored ones', async () => {
     const topics = { ...listOf('prices/*', '*:reread'), addressed: ['orders/*'] }
     const { subscribe } = startClosed(topics, new MemoryArchive(['', `prices/gold 1\n~${ADA} invoices/8 2\n`]))
