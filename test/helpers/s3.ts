@@ -15,7 +15,7 @@ export const installTool = async (name: 'rclone' | 'age' | 'restic'): Promise<st
 
 export const serveS3 = (folder: string, port: number): string[] => [
   ...['serve', 's3', folder, '--addr', `${HOST}:${port}`, '--auth-key', `${S3_KEY.id},${S3_KEY.secret}`],
-  ...['--config', '/dev/null', '--dir-cache-time', '0']
+  ...['--config', '/dev/null']
 ]
 
 /** The remote `offsite`, as `rclone config` saves it. */
@@ -47,9 +47,9 @@ export class S3Server {
   }
 
   async start(): Promise<void> {
-    this.#child = spawn(join(await installTool('rclone'), 'rclone'), serveS3(this.folder, this.port), {
-      stdio: 'ignore'
-    })
+    // Tests change the folder directly. Without its cache, the server is too slow for restic: each call takes longer.
+    const words = [...serveS3(this.folder, this.port), '--dir-cache-time', '0']
+    this.#child = spawn(join(await installTool('rclone'), 'rclone'), words, { stdio: 'ignore' })
     await waitUntil('the S3 server', () => fetch(`http://${HOST}:${this.port}`).catch(() => null))
   }
 
