@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { readFile, writeFile } from 'node:fs/promises'
+import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { createKeyPair } from '../../../src/base/crypto/index.ts'
@@ -39,6 +39,7 @@ async function startProject(template: string, file: string, source: string, keys
     return { status: response.status, wait: Number(response.headers.get('retry-after')), text: await response.text() }
   }
   const exportHistory = async () => {
+    await rm(exported, { force: true })
     await succeed('ledger', 'export', dir, exported)
     return await readFile(exported)
   }
@@ -49,6 +50,7 @@ it('a stranger adds little to the history of a new project, while others keep th
   const { connect, post, exportHistory } = await startProject('node', 'bin/contract.mjs', CONTRACT)
   const member = await connect()
   expect(await member.request('password')).toBe('done')
+  const before = await exportHistory()
 
   expect(await post(noise(5e6))).toMatchObject({ status: 413, text: expect.stringContaining('a smaller one first') })
   expect((await post(noise(1e6))).text).toContain('members only')
@@ -58,7 +60,7 @@ it('a stranger adds little to the history of a new project, while others keep th
   }
   const newcomer = await connect()
   await expect(newcomer.request(noise(1e6))).rejects.toThrow(/refused too many requests from this address/)
-  expect((await exportHistory()).length).toBeLessThan(1.1e6)
+  expect((await exportHistory()).length - before.length).toBeLessThan(1.1e6)
 
   expect(await member.request(`password ${noise(3e6)}`)).toBe('done')
   expect(await newcomer.request('password')).toBe('done')
