@@ -249,15 +249,18 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
     expect(fileOf('file')).toBe('xxx')
   })
 
-  it.each([5, 30])('keeps a save that is due in the drain of a restart with timers, after an hour and %i s', async (seconds) => {
-    const { ask, send, fileOf, dir } = await open(`setInterval(save, 3600e3 + ${seconds}e3)`)
-    await ask('GET /', 'POST /?apples')
-    // The stop has the time of the ledger before it.
-    await send([], { minutes: 60 })
-    expect(existsSync(join(dir, 'state/data'))).toBe(false)
-    await send([], { minutes: 60, renews: 'timers' })
-    expect(fileOf('data')).toBe('/?apples')
-  })
+  it.each([5, 30])(
+    'keeps a save that is due in the drain of a restart with timers, after an hour and %i s',
+    async (seconds) => {
+      const { ask, send, fileOf, dir } = await open(`setInterval(save, 3600e3 + ${seconds}e3)`)
+      await ask('GET /', 'POST /?apples')
+      // The stop has the time of the ledger before it.
+      await send([], { minutes: 60 })
+      expect(existsSync(join(dir, 'state/data'))).toBe(false)
+      await send([], { minutes: 60, renews: 'timers' })
+      expect(fileOf('data')).toBe('/?apples')
+    }
+  )
 
   it('runs no timer that comes long after its distant save', async () => {
     const { ask, send, fileOf } = await open(
