@@ -20,20 +20,14 @@ const NEVER_WRITES = /CompilerThre/
 
 export class Quiet {
   private readonly pids: () => number[]
-  private readonly excuses: boolean
   /** The threads that have been busy for a whole wait, each with its `runs` when the last wait began. */
   readonly #restless = new Map<string, string>()
   /** What the last poll has found. */
   threads: Thread[] = []
 
-  /**
-   * @param pids lists the program's processes
-   * @param excuses a thread that has been busy for a whole wait is not awaited again until it has come to rest. That is for
-   * a caller who has no other way to go on.
-   */
-  constructor(pids: () => number[], excuses = true) {
+  /** @param pids lists the program's processes */
+  constructor(pids: () => number[]) {
     this.pids = pids
-    this.excuses = excuses
   }
 
   /**
@@ -41,8 +35,10 @@ export class Quiet {
    * another. Returns false if that has not happened in time.
    *
    * @param holdMs the pause between the first two polls, which catches work that waits for a very short timer
+   * @param excuses a thread that has been busy for a whole wait is not awaited again until it has come to rest. That is for
+   * a caller who has no other way to go on.
    */
-  async wait(limitMs: number, holdMs = 0): Promise<boolean> {
+  async wait(limitMs: number, holdMs = 0, excuses = true): Promise<boolean> {
     const endMs = runningNow() + limitMs
     const busyPolls = new Map<string, number>()
     this.#endExcuses()
@@ -58,7 +54,7 @@ export class Quiet {
       // A thread that wakes often, as a runtime's monitor does, would never sleep through the hold.
       holdMs = 0
       if (runningNow() < endMs) continue
-      for (const [id, count] of this.excuses ? busyPolls : [])
+      for (const [id, count] of excuses ? busyPolls : [])
         if (poll > QUICK_POLLS && count > poll / 2) this.#restless.set(id, '')
       return false
     }

@@ -9,6 +9,8 @@ import { skipFor } from '../helpers/needs.ts'
 import { findTracingLack } from '../helpers/tracing-lack.ts'
 
 const ON_SIGTERM = "process.on('SIGTERM', () => { save(); process.exit() })"
+/** A paused server waits for none of its timers until it has woken up, which takes a while on a busy machine. */
+const WAKES_SLOWLY = "process.on('SIGCONT', () => { for (let count = 0; count < 2e8; count++); })"
 const STOPPED = 'saves only when it is stopped'
 
 /** The server adds each path but / to its data, and answers with all of it. @param then runs after that */
@@ -206,7 +208,7 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
   })
 
   it('is not stopped in a quiet spell while a timer may still save', async () => {
-    const { ask, send, fileOf } = await open('setInterval(save, 3600e3)')
+    const { ask, send, fileOf } = await open(`setInterval(save, 3600e3); ${WAKES_SLOWLY}`)
     await ask('GET /', 'POST /one')
     await send([], { minutes: 1 })
     await send([], { minutes: 61 })
@@ -261,6 +263,16 @@ describe('a server that saves late', skipFor(findTracingLack()), () => {
       expect(fileOf('data')).toBe('/?apples')
     }
   )
+
+  it('gets its hourly save after a job has replaced a file beside its code', async () => {
+    const job =
+      "fs.writeFileSync(__dirname + '/job.tmp', 'done'); fs.renameSync(__dirname + '/job.tmp', __dirname + '/job')"
+    const setup = `setInterval(save, 3600e3); setTimeout(() => { ${job} }, 20 * 60e3); ${WAKES_SLOWLY}`
+    const { ask, send, fileOf } = await open(setup, '', { data: ['bin/job'] })
+    await ask('GET /', 'POST /?apples')
+    await send([], { renews: 'timers' })
+    expect(fileOf('data')).toBe('/?apples')
+  })
 
   it('runs no timer that comes long after its distant save', async () => {
     const { ask, send, fileOf } = await open(

@@ -24,7 +24,7 @@ import {
 } from '../machine.ts'
 import { type AdapterOptions, ANNOUNCEMENT, BUSY_START_FACTOR, START_FACTOR } from '../options.ts'
 import { NOT_FOUND, signalQuietly, startProgram, warnOperator } from '../program.ts'
-import { awaitEnd, endProcesses, Quiet } from '../quiet.ts'
+import { awaitEnd, endProcesses, Quiet, whileStopped } from '../quiet.ts'
 import { writeHelper } from '../stdio/run-folders.ts'
 import { REMOTE_PEER, REMOTE_PEER_IPV6 } from './callers.ts'
 import type { Address, TcpAddress } from './connection.ts'
@@ -117,7 +117,7 @@ export class WebServer {
     const isLocal = options.localproxy === true
     if (isLocal) this.#source = 'loopback'
     else this.#source = hasLocalRoute(REMOTE_PEER) ? 'remote' : 'none'
-    this.#quiet = new Quiet(() => this.pids(), !this.#isReader)
+    this.#quiet = new Quiet(() => this.pids())
     this.#namedPort = port
     this.#freePort = freePort
     // The profiling run of `hp-p2p check` (../profile.ts) only reports the ports, and so takes any.
@@ -317,12 +317,20 @@ export class WebServer {
 
   /** Waits until the server has gone quiet. Returns false if it stays busy. */
   async settle(limitMs: number, holdMs = 0): Promise<boolean> {
-    const isQuiet = await this.#quiet.wait(this.#isReader ? limitMs : Math.max(limitMs, SETTLE_MS_MIN), holdMs)
-    if (!isQuiet && !this.#isReader)
+    if (this.#isReader) return await this.#quiet.wait(limitMs, holdMs, false)
+    const isQuiet = await this.#quiet.wait(Math.max(limitMs, SETTLE_MS_MIN), holdMs)
+    if (!isQuiet)
       warnOperator(
         'the server stays busy after it has responded. What it writes then can be lost, or make the nodes differ'
       )
     return isQuiet
+  }
+
+  /** Pauses the server for `work`. A pause interrupts its waits, so this ends only when it waits for its timers again. */
+  async pauseFor(work: () => unknown, limitMs: number): Promise<void> {
+    await whileStopped(this.pids(), work)
+    // A thread that is still saving must stay awaited by the next wait, whose caller can refuse the requests.
+    await this.#quiet.wait(limitMs, 0, false)
   }
 
   /** The threads as the last wait has found them. */

@@ -245,10 +245,12 @@ export class Staying {
   }
 
   /** True if this ledger without requests is to run the server's timers. The pauses double, so that rest costs little. */
-  isDueWhenIdle(): boolean {
+  async isDueWhenIdle(server: WebServer): Promise<boolean> {
     const idleMs = (running.facts?.timems ?? 0) - this.#servedAtMs
     if (!this.isWatching || !this.#hasServed || idleMs < this.#idleMs) return false
     this.#idleMs = 2 * idleMs
+    // The node has only just continued it.
+    await server.settle(this.options.timeout * 1000)
     return world.findFirstTimer(idleMs) !== null
   }
 

@@ -27,7 +27,6 @@ import { HAS_PROC, listMappedPaths } from '../machine.ts'
 import { describeStray, Mirror } from '../mirror.ts'
 import { type AdapterOptions, MIRROR_FOLDER, START_FACTOR, wantsTimes } from '../options.ts'
 import { asStart, failLedger, markFailedStart, warnOperator } from '../program.ts'
-import { whileStopped } from '../quiet.ts'
 import { retries } from '../undo-request.ts'
 import { world } from '../world.ts'
 import { withAgreedSource } from './connection.ts'
@@ -125,8 +124,11 @@ export class LedgerServer {
     this.#times = new FileTimes(stateDir, this.#changes.isIgnored, wantsTimes(options))
     this.#logs = new StateLogs(stateDir)
     // The server may be in the middle of a save, and must not replace a file between its copy and its link.
-    const collect = async () =>
-      this.#mirror.isChanged() && (await whileStopped(this.#server?.pids() ?? [], () => this.#collect()))
+    const collect = async () => {
+      if (!this.#mirror.isChanged()) return
+      if (this.#server === null) this.#collect()
+      else await this.#server.pauseFor(() => this.#collect(), options.timeout * 1000)
+    }
     this.#late = new LateWrites(options, this.#changes, collect)
     this.#staying = new Staying(options, this.#changes, this.#late)
     this.#normalised = new NormalisedFiles(stateDir)
@@ -188,7 +190,7 @@ export class LedgerServer {
 
   async endIdleLedger(ledgerHash: string): Promise<void> {
     await this.#times.beginUncharged(this.isOnTrial)
-    if (this.#server !== null && this.#staying.isDueWhenIdle()) {
+    if (this.#server !== null && (await this.#staying.isDueWhenIdle(this.#server))) {
       const sinceNs = this.#restsSinceNs ?? 0n
       await this.#wake()
       if (this.#changes.findSince(sinceNs) !== null) this.#logs.advance(ledgerHash)

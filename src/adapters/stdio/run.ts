@@ -64,7 +64,7 @@ const listLeftovers = (group: number): number[] => (IS_SANDBOXED ? listSandboxed
 async function endLeftovers(group: number, endMs: number, { linger }: AdapterOptions, isRead: boolean) {
   const pids = () => listLeftovers(group)
   const leftMs = () => Math.max(0, endMs - runningNow())
-  const settle = () => new Quiet(pids, false).wait(leftMs())
+  const settle = () => new Quiet(pids).wait(leftMs(), 0, false)
   if (await awaitEnd(pids, Math.min(linger ?? LEFTOVERS_MS, leftMs()))) return null
   let isQuiet = await settle()
   if (linger === undefined && isQuiet && world.isLogical && pids().length > 0) {
