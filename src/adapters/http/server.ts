@@ -103,6 +103,8 @@ export class WebServer {
   #guessedPort: number | null = null
   #probe: { socket: Socket; place: string | number } | null = null
   #failedProbes = 0
+  /** True if it has stayed busy after a pause. Until the next `settle`, further pauses do not wait for it again. */
+  #isRestless = false
 
   /** @param folder a private folder, whose `server` is replaced */
   constructor(words: readonly string[], stateDir: string, folder: string, options: ServerOptions = {}) {
@@ -318,6 +320,7 @@ export class WebServer {
   /** Waits until the server has gone quiet. Returns false if it stays busy. */
   async settle(limitMs: number, holdMs = 0): Promise<boolean> {
     if (this.#isReader) return await this.#quiet.wait(limitMs, holdMs, false)
+    this.#isRestless = false
     const isQuiet = await this.#quiet.wait(Math.max(limitMs, SETTLE_MS_MIN), holdMs)
     if (!isQuiet)
       warnOperator(
@@ -330,7 +333,7 @@ export class WebServer {
   async pauseFor(work: () => unknown, limitMs: number): Promise<void> {
     await whileStopped(this.pids(), work)
     // A thread that is still saving must stay awaited by the next wait, whose caller can refuse the requests.
-    await this.#quiet.wait(limitMs, 0, false)
+    this.#isRestless ||= !(await this.#quiet.wait(limitMs, 0, false))
   }
 
   /** The threads as the last wait has found them. */
