@@ -87,8 +87,13 @@ it(
     expect(await ask(base, 'order 2')).toContain('only the integrations')
     await followTo(/pm_card_slow/)
     await waitUntil('the slow payment', () => services().includes('charged order 3'), options)
-    process.kill((await readNodePid(path('.devnet/node1'))) ?? expect.fail('the first node does not run'), 'SIGKILL')
-    await reads(base + 10, 'order 3', '"paid"')
+    // The first node hands the webhook over if it falls behind for a moment.
+    const { webhooks } = await adminRequest(path('.devnet/node1'), '/v1/status')
+    const [caller, otherPort] = webhooks.some(({ name, isStandby }) => name === 'pay' && isStandby)
+      ? ['node2', base]
+      : ['node1', base + 10]
+    process.kill((await readNodePid(path(`.devnet/${caller}`))) ?? expect.fail(`${caller} does not run`), 'SIGKILL')
+    await reads(otherPort, 'order 3', '"paid"')
     expect(steps).toEqual([])
     expect(services().match(/\w+ order \d/g)).toEqual(['declined order 1', 'charged order 2', 'charged order 3'])
     expect(services().match(/Order [12] .*/g)).toEqual(['Order 1 is declined', 'Order 2 is paid'])
