@@ -18,7 +18,8 @@ import { type Service, UNITS } from './places.ts'
 import type { Step } from './plan.ts'
 import { runTool } from './tools.ts'
 
-const POLL_MS = 500
+/** A node whose first execution is slow calls itself synced for half a second, and only then behind. */
+const POLL_MS = 600
 const START_MS = 300_000
 /** After this time, `doctor` says what the node still waits for. */
 const SYNC_MS = 30_000
@@ -67,15 +68,18 @@ export async function enableUnits({ unit, timer }: Service): Promise<void> {
   await runTool('systemctl', 'restart', timer)
 }
 
-/** Starts or restarts the node, and waits until it answers. If it ends instead, this prints its log and throws. */
+/** Starts or restarts the node, and waits until it stays synced. If it ends instead, this prints its log and throws. */
 export async function startNode({ unit, dir }: Service, account: User): Promise<void> {
   await runTool('systemctl', 'restart', unit)
   const pid = await showUnit(unit, 'MainPID')
   const startMs = performance.now()
+  let wasSynced = false
   while (pid !== '0' && (await showUnit(unit, 'MainPID')) === pid) {
     const status = await asUser(account, () => adminRequest(dir, '/v1/status').catch(() => null))
     const waitedMs = performance.now() - startMs
-    if (status !== null && (status.sync === 'synced' || waitedMs > SYNC_MS)) return
+    const isSynced = status?.sync === 'synced'
+    if ((wasSynced && isSynced) || (status !== null && waitedMs > SYNC_MS)) return
+    wasSynced = isSynced
     if (waitedMs > START_MS)
       throw new CliError(`the node is still starting: watch \`sudo journalctl -fu ${unit}\`, and repeat this command`)
     await delay(POLL_MS)
