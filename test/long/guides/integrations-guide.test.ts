@@ -88,7 +88,7 @@ it(
     await followTo(/pm_card_slow/)
     await waitUntil('the slow payment', () => services().includes('charged order 3'), options)
     // The first node hands the webhook over if it falls behind for a moment.
-    const { webhooks } = await adminRequest(path('.devnet/node1'), '/v1/status')
+    const { webhooks = [] } = await adminRequest(path('.devnet/node1'), '/v1/status')
     const [caller, otherPort] = webhooks.some(({ name, isStandby }) => name === 'pay' && isStandby)
       ? ['node2', base]
       : ['node1', base + 10]

@@ -8,7 +8,7 @@ vi.mock('../../../src/cli/service/tools.ts', () => ({ runTool: async () => '4711
 vi.mock('../../../src/operator/admin-api/index.ts', () => ({ adminRequest: async () => ({ sync: states.shift() }) }))
 vi.mock('../../../src/base/system/credentials.ts', async (original) => ({
   ...(await original()),
-  asUser: (_, work) => work()
+  asUser: (_: unknown, work: () => unknown) => work()
 }))
 
 it('`service install` waits for a node that falls behind in its first execution, which `doctor` would call a problem', async () => {
