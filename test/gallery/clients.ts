@@ -111,6 +111,9 @@ export const s3rver: ClientVisit = {
     // Only its time tells this edit, and S3 has whole seconds. The restart must not make the stored file look newer.
     await delay(2000)
     writeFileSync(join(dir, 'work/file-0'), 'e'.repeat(100))
+    // With a fraction, the file would still look newer after an upload in the same second.
+    const editedAt = Math.floor(Date.now() / 1000)
+    utimesSync(join(dir, 'work/file-0'), editedAt, editedAt)
     await site.startNode(3)
     await site.settle()
     deepStrictEqual(await sync(3, 'work', 's3://files'), ['file-0'])
