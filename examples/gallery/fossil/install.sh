@@ -13,7 +13,7 @@ export LD_LIBRARY_PATH=bin FOSSIL_HOME="$PWD"
 bin/fossil init --admin-user ada state/project.fossil >/dev/null
 bin/fossil user password ada gallery-secret --repository state/project.fossil
 for guest in nobody anonymous; do bin/fossil user capabilities "$guest" '' --repository state/project.fossil >/dev/null; done
-# Each page would store a lease for this background job, and so take a ledger.
+# This background job would write outside any request, and each page would store a lease for it.
 bin/fossil settings backoffice-disable 1 -R state/project.fossil
 
 touch .installed
